@@ -10,12 +10,12 @@ from aurora_lab.console.actions.registry import ACTIONS
 from aurora_lab.console.app import MAX_REQUEST_BYTES, NAVIGATION
 from aurora_lab.console.host import NavEntry
 from support.console_client import ConsoleClient, open_app
-from support.fakes.region import FakeRegion as FakeRdsRegion
+from support.fakes.region import FakeRegion
 
 pytestmark = pytest.mark.extended
 
 
-def test_every_link_is_below_the_mount_point(console_client: ConsoleClient, fake_lab: FakeRdsRegion) -> None:
+def test_every_link_is_below_the_mount_point(console_client: ConsoleClient, fake_lab: FakeRegion) -> None:
     fake_lab.create_cluster("shop")
     base_url = "http://localhost/user/ann/console"
     assert console_client.http.get("/", base_url=base_url).location == "/user/ann/console/us-west-2/databases"
@@ -38,7 +38,7 @@ def test_host_adds_a_page_and_a_script() -> None:
     assert page.soup.select("script[src='/host/map.js']")
 
 
-def test_every_entry_of_the_navigation_opens(console_client: ConsoleClient, fake_lab: FakeRdsRegion) -> None:
+def test_every_entry_of_the_navigation_opens(console_client: ConsoleClient, fake_lab: FakeRegion) -> None:
     fake_lab.create_cluster("shop")
     links = console_client.get("databases").soup.select(".side-nav a")
     pages = [console_client.get(str(link["href"])) for link in links]

@@ -5,12 +5,11 @@ from __future__ import annotations
 import re
 
 from support.console_client import ConsoleClient
-from support.fakes.region import OTHER_REGION, open_other_region
-from support.fakes.region import FakeRegion as FakeRdsRegion
+from support.fakes.region import OTHER_REGION, FakeRegion, open_other_region
 
 
 def test_pages_of_a_second_region_show_its_databases_and_link_only_to_it(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+    console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:
     fake_lab.create_cluster("near")
     open_other_region(fake_lab).create_cluster("far")

@@ -8,7 +8,7 @@ from werkzeug.wrappers import Response
 from aurora_lab.console.app import create_app
 from aurora_lab.console.host import Host
 from support.console_client import ConsoleClient, open_app
-from support.fakes.region import FakeRegion as FakeRdsRegion
+from support.fakes.region import FakeRegion
 
 FAILOVER = "actions/failover?instance=shop-2"
 
@@ -22,7 +22,7 @@ def test_host_refusal_covers_every_path(path: str) -> None:
 
 @pytest.mark.parametrize("token", ["", "wrong", "ü"])
 def test_post_without_the_csrf_token_changes_nothing(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion, token: str
+    console_client: ConsoleClient, fake_lab: FakeRegion, token: str
 ) -> None:
     fake_lab.create_cluster("shop", 2)
     assert console_client.get(FAILOVER).send("submit", _csrf=token).status == 403

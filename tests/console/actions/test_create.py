@@ -8,7 +8,7 @@ import re
 import pytest
 
 from support.console_client import CONFIRMED, LOGIN, PASSWORD, ConsoleClient
-from support.fakes.region import FakeRegion as FakeRdsRegion
+from support.fakes.region import FakeRegion
 from support.fakes.served_region import ServedRegion
 from support.waiting import eventually
 
@@ -19,7 +19,7 @@ uses_ec2 = pytest.mark.slow(ci=True)
 
 
 def test_easy_create_also_creates_a_writer_named_after_the_cluster(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+    console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:
     result = console_client.act(EASY, {"Dev/Test": True, **LOGIN})
     fake_lab.wait_for_status("database-1")
@@ -35,7 +35,7 @@ def test_easy_create_also_creates_a_writer_named_after_the_cluster(
 
 
 def test_production_has_protection_a_second_zone_and_one_monitoring_role(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+    console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:
     first, second = (console_client.act(EASY, LOGIN) for _ in range(2))
     cluster = fake_lab.describe_cluster("database-1")
@@ -73,7 +73,7 @@ def test_api_error_appears_at_the_form_which_keeps_the_input(console_client: Con
     assert PASSWORD not in page.html
 
 
-def test_different_passwords_create_nothing(console_client: ConsoleClient, fake_lab: FakeRdsRegion) -> None:
+def test_different_passwords_create_nothing(console_client: ConsoleClient, fake_lab: FakeRegion) -> None:
     page = (
         console_client.get(f"actions/{EASY}")
         .fill({**LOGIN, "Confirm master password": "another-one"})
@@ -84,7 +84,7 @@ def test_different_passwords_create_nothing(console_client: ConsoleClient, fake_
 
 
 def test_express_configuration_is_one_call_without_a_password(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+    console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:
     result = console_client.act(EXPRESS, {"Maximum capacity (ACUs)": 4})
     assert re.findall(r"^aws rds (\S+)", result.code(), re.MULTILINE) == ["create-db-cluster", "wait"]
@@ -94,7 +94,7 @@ def test_express_configuration_is_one_call_without_a_password(
 
 
 def test_mysql_has_its_own_user_and_password_variable(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+    console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:
     result = console_client.act(EASY, {"Aurora (MySQL Compatible)": True, "Dev/Test": True, **LOGIN})
     assert fake_lab.describe_cluster("database-1")["MasterUsername"] == "admin"
@@ -102,7 +102,7 @@ def test_mysql_has_its_own_user_and_password_variable(
     assert console_client.get("clusters/database-1").text("#connect-command").startswith("mysql -h ")
 
 
-def test_postgresql_is_one_multi_az_instance(console_client: ConsoleClient, fake_lab: FakeRdsRegion) -> None:
+def test_postgresql_is_one_multi_az_instance(console_client: ConsoleClient, fake_lab: FakeRegion) -> None:
     console_client.act(EASY, {"PostgreSQL": True, **LOGIN})
     instance = fake_lab.wait_for_instance("database-1")
     assert (instance["Engine"], instance["MultiAZ"], instance["DeletionProtection"]) == (
@@ -120,9 +120,7 @@ def test_estimate_follows_the_choices(console_client: ConsoleClient) -> None:
 
 
 @uses_ec2
-def test_full_configuration_applies_its_fields(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion
-) -> None:
+def test_full_configuration_applies_its_fields(console_client: ConsoleClient, fake_lab: FakeRegion) -> None:
     page = console_client.get(f"actions/{FULL}").fill({"Dev/Test": True, "DB instance class": "db.r7i.large"})
     assert "no price for db.r7i.large" in page.text()
     page.submit(

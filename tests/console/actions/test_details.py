@@ -5,14 +5,14 @@ from __future__ import annotations
 import pytest
 
 from support.console_client import ConsoleClient
-from support.fakes.region import FakeRegion as FakeRdsRegion
+from support.fakes.region import FakeRegion
 from support.fakes.served_region import ServedRegion
 from support.waiting import eventually
 
 pytestmark = pytest.mark.extended
 
 
-def test_custom_endpoint_has_the_type_any(console_client: ConsoleClient, fake_lab: FakeRdsRegion) -> None:
+def test_custom_endpoint_has_the_type_any(console_client: ConsoleClient, fake_lab: FakeRegion) -> None:
     fake_lab.create_cluster("shop", 2)
     page = console_client.act(
         "create-endpoint?cluster=shop", {"Endpoint name": "reports", "shop-2": True}
@@ -45,7 +45,7 @@ def test_scaling_policy_is_added_edited_and_deleted_with_its_target(
     assert scaling.describe_scalable_targets(ServiceNamespace="rds")["ScalableTargets"] == []
 
 
-def test_tags_are_changed_added_and_removed(console_client: ConsoleClient, fake_lab: FakeRdsRegion) -> None:
+def test_tags_are_changed_added_and_removed(console_client: ConsoleClient, fake_lab: FakeRegion) -> None:
     fake_lab.create_cluster("shop", Tags=[{"Key": key, "Value": "1"} for key in ("keep", "change", "remove")])
     form = console_client.get("actions/manage-tags?cluster=shop")
     labels = {form.control(f"Key {number}")["value"]: number for number in (1, 2, 3)}
@@ -56,7 +56,7 @@ def test_tags_are_changed_added_and_removed(console_client: ConsoleClient, fake_
 
 
 def test_tags_form_leaves_alone_what_changed_since_it_was_loaded(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+    console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:
     fake_lab.create_cluster("shop", Tags=[{"Key": key, "Value": "1"} for key in ("a", "b", "c")])
     first, second = (console_client.get("actions/manage-tags?cluster=shop") for _ in range(2))
@@ -65,7 +65,7 @@ def test_tags_form_leaves_alone_what_changed_since_it_was_loaded(
     assert sorted(page.rows("#tags")) == [["b", "2"], ["c", "3"], ["d", "2"]]
 
 
-def test_token_is_for_the_chosen_user(console_client: ConsoleClient, fake_lab: FakeRdsRegion) -> None:
+def test_token_is_for_the_chosen_user(console_client: ConsoleClient, fake_lab: FakeRegion) -> None:
     fake_lab.create_cluster("shop", EnableIAMDatabaseAuthentication=True)
     result = console_client.get("clusters/shop").follow("Get token").submit({"Database user": "ann"})
     assert "DBUser=ann" in result.text("[data-credential=token]")

@@ -6,12 +6,11 @@ import pytest
 
 from aurora_lab.emulator.controlplane.global_databases.links import ReplicationLinks
 from support.console_client import ConsoleClient, text_of
-from support.fakes.region import OTHER_REGION, open_other_region
-from support.fakes.region import FakeRegion as FakeRdsRegion
+from support.fakes.region import OTHER_REGION, FakeRegion, open_other_region
 
 
 def test_add_region_creates_the_global_database_and_a_secondary_cluster(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion, monkeypatch: pytest.MonkeyPatch
+    console_client: ConsoleClient, fake_lab: FakeRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # Fake servers have no WAL receiver.
     monkeypatch.setattr(ReplicationLinks, "is_streaming", lambda *_: True)
@@ -45,7 +44,7 @@ def test_add_region_creates_the_global_database_and_a_secondary_cluster(
 
 
 def test_refused_secondary_leaves_no_global_database(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+    console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:
     fake_lab.create_cluster("shop")
     open_other_region(fake_lab)

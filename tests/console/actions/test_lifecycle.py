@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from support.console_client import CONFIRMED, ConsoleClient
-from support.fakes.region import FakeRegion as FakeRdsRegion
+from support.fakes.region import FakeRegion
 from support.waiting import eventually
 
 
 def test_reader_is_added_and_becomes_the_writer_in_a_failover(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+    console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:
     fake_lab.create_cluster("shop", 2)
     console_client.act("add-reader?cluster=shop", {"Priority": "tier-9"})
@@ -22,7 +22,7 @@ def test_reader_is_added_and_becomes_the_writer_in_a_failover(
 
 
 def test_first_serverless_reader_sets_the_clusters_capacity(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+    console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:
     fake_lab.create_cluster("shop")
     console_client.act("add-reader?cluster=shop", {"DB instance class": "Serverless v2"})
@@ -30,14 +30,14 @@ def test_first_serverless_reader_sets_the_clusters_capacity(
 
 
 def test_cluster_without_instances_gets_no_reader(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+    console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:
     fake_lab.create_cluster("shop", 0)
     assert "aws rds create-db-instance" in console_client.get("actions/add-reader?cluster=shop").error
 
 
 def test_stop_needs_the_acknowledgement_and_start_undoes_it(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+    console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:
     fake_lab.create_cluster("shop")
     page = console_client.get("actions/stop?cluster=shop").press()
@@ -49,7 +49,7 @@ def test_stop_needs_the_acknowledgement_and_start_undoes_it(
 
 
 def test_delete_needs_its_words_and_an_empty_cluster_and_takes_a_final_snapshot(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+    console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:
     fake_lab.create_cluster("shop")
     assert "delete me" in console_client.get("actions/delete?instance=shop-1").press().error
@@ -63,14 +63,14 @@ def test_delete_needs_its_words_and_an_empty_cluster_and_takes_a_final_snapshot(
     assert console_client.get("snapshots").rows("#manual-snapshots")[0][0] == "shop-final-snapshot"
 
 
-def test_rds_instance_fails_over_by_rebooting(console_client: ConsoleClient, fake_lab: FakeRdsRegion) -> None:
+def test_rds_instance_fails_over_by_rebooting(console_client: ConsoleClient, fake_lab: FakeRegion) -> None:
     zone = fake_lab.create_rds_instance(MultiAZ=True)["AvailabilityZone"]
     console_client.act("reboot?instance=pg", {"Reboot with failover": True})
     eventually(lambda: fake_lab.describe_instance()["AvailabilityZone"] != zone, "the standby has taken over")
 
 
 def test_read_replica_is_listed_under_its_source_until_it_is_promoted(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+    console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:
     fake_lab.create_rds_instance()
     console_client.act("create-read-replica?instance=pg")

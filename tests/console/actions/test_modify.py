@@ -5,14 +5,14 @@ from __future__ import annotations
 import pytest
 
 from support.console_client import PASSWORD, ConsoleClient
-from support.fakes.region import FakeRegion as FakeRdsRegion
+from support.fakes.region import FakeRegion
 from support.waiting import eventually
 
 pytestmark = pytest.mark.slow(ci=True)
 
 
 def test_summary_lists_the_changes_and_only_they_are_sent(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+    console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:
     fake_lab.create_cluster("shop", DeletionProtection=True)
     changes = {
@@ -36,7 +36,7 @@ def test_summary_lists_the_changes_and_only_they_are_sent(
 
 
 def test_new_class_waits_unless_it_is_applied_immediately(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+    console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:
     fake_lab.create_cluster("shop")
     console_client.act("modify?instance=shop-1", {"DB instance class": "db.r7g.xlarge"})
@@ -51,7 +51,7 @@ def test_new_class_waits_unless_it_is_applied_immediately(
 
 
 def test_pending_change_is_applied_at_once_without_another_change(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+    console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:
     fake_lab.create_cluster("shop")
     console_client.act("modify?instance=shop-1", {"DB instance class": "db.r7g.xlarge"})
@@ -64,7 +64,7 @@ def test_pending_change_is_applied_at_once_without_another_change(
 
 
 def test_advanced_insights_and_enhanced_monitoring_bring_what_they_need(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+    console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:
     fake_lab.create_cluster("shop")
     console_client.act("modify?cluster=shop", {"Advanced": True, "Enable Enhanced Monitoring": True})
@@ -72,7 +72,7 @@ def test_advanced_insights_and_enhanced_monitoring_bring_what_they_need(
     assert (cluster["DatabaseInsightsMode"], cluster["MonitoringInterval"]) == ("advanced", 60)
 
 
-def test_data_api_has_its_own_call(console_client: ConsoleClient, fake_lab: FakeRdsRegion) -> None:
+def test_data_api_has_its_own_call(console_client: ConsoleClient, fake_lab: FakeRegion) -> None:
     fake_lab.create_cluster("shop")
     result = console_client.act("modify?cluster=shop", {"Enable the RDS Data API": True})
     assert fake_lab.describe_cluster("shop")["HttpEndpointEnabled"]
@@ -81,7 +81,7 @@ def test_data_api_has_its_own_call(console_client: ConsoleClient, fake_lab: Fake
 
 @pytest.mark.parametrize("target", ["cluster=shop", "instance=shop-1", "instance=pg"])
 def test_untouched_form_has_no_changes(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion, target: str
+    console_client: ConsoleClient, fake_lab: FakeRegion, target: str
 ) -> None:
     fake_lab.create_cluster("shop", ServerlessV2ScalingConfiguration={"MinCapacity": 0.5, "MaxCapacity": 8})
     fake_lab.create_rds_instance()

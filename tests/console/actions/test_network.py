@@ -9,7 +9,7 @@ import pytest
 from aurora_lab.console.actions.network import CLIENT_CIDR
 from aurora_lab.emulator.controlplane.security_groups.rules import find_blocked_instances
 from support.console_client import LOGIN, ConsoleClient
-from support.fakes.region import FakeRegion as FakeRdsRegion
+from support.fakes.region import FakeRegion
 from support.fakes.served_region import ServedRegion
 
 NEW_NETWORK = {
@@ -21,7 +21,7 @@ pytestmark = pytest.mark.slow(ci=True)
 
 
 def test_new_network_lets_in_this_machine_and_its_ids_are_variables(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+    console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:
     result = console_client.act("create-database", NEW_NETWORK | LOGIN)
     fake_lab.wait_for_status("database-1")
@@ -51,7 +51,7 @@ def test_refused_cluster_leaves_no_network_so_that_the_corrected_form_works(
 
 
 def test_page_names_the_missing_rule_until_it_is_added(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+    console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:
     console_client.act("create-database", NEW_NETWORK | LOGIN | {"Public access": "Yes"})
     fake_lab.wait_for_status("database-1")

@@ -11,7 +11,7 @@ from aurora_lab.console.databases import find_database
 from aurora_lab.console.pages.charts import CPU, VOLUME_METRICS, build_chart, load_charts
 from aurora_lab.emulator.client import client
 from support.console_client import ConsoleClient, text_of
-from support.fakes.region import FakeRegion as FakeRdsRegion
+from support.fakes.region import FakeRegion
 from support.fakes.script import patch_everywhere
 
 END = datetime(2026, 1, 1, 12, tzinfo=UTC)
@@ -34,9 +34,7 @@ def test_line_breaks_where_samples_are_missing(metric, clock_scale, stretches) -
     assert series.path.count("M") == stretches
 
 
-def test_cluster_shows_a_line_for_each_instance(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion
-) -> None:
+def test_cluster_shows_a_line_for_each_instance(console_client: ConsoleClient, fake_lab: FakeRegion) -> None:
     fake_lab.create_cluster("shop", 2)
     fake_lab.stop_controllers()
     for name in ("shop-1", "shop-2"):

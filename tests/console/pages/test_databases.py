@@ -6,11 +6,11 @@ import pytest
 
 from aurora_lab.emulator.controlplane.replica_clusters import steps as replica_steps
 from support.console_client import ConsoleClient, text_of
-from support.fakes.region import FakeRegion as FakeRdsRegion
+from support.fakes.region import FakeRegion
 
 
 def test_tree_has_clusters_with_their_instances_and_rds_instances(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+    console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:
     assert "No databases in us-west-2 yet" in console_client.get("databases").text()
     fake_lab.create_cluster("shop", 2)
@@ -28,7 +28,7 @@ def test_tree_has_clusters_with_their_instances_and_rds_instances(
     ]
 
 
-def test_menu_depends_on_the_selected_row(console_client: ConsoleClient, fake_lab: FakeRdsRegion) -> None:
+def test_menu_depends_on_the_selected_row(console_client: ConsoleClient, fake_lab: FakeRegion) -> None:
     fake_lab.create_cluster("shop")
     fake_lab.create_cluster("empty", 0)
 
@@ -44,7 +44,7 @@ def test_menu_depends_on_the_selected_row(console_client: ConsoleClient, fake_la
 
 
 def test_aurora_read_replica_and_its_source_have_their_roles_and_all_tabs(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion, monkeypatch: pytest.MonkeyPatch
+    console_client: ConsoleClient, fake_lab: FakeRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # Fake servers don't replicate.
     monkeypatch.setattr(replica_steps, "reconcile_replica_cluster", lambda *_: False)

@@ -10,7 +10,7 @@ from aurora_lab.console.pages.lists import MAX_PARAMETERS
 from aurora_lab.console.pages.panels import MAX_EVENTS, events_panel
 from support.console.account import EARLIEST, LATEST
 from support.console_client import ConsoleClient
-from support.fakes.region import FakeRegion as FakeRdsRegion
+from support.fakes.region import FakeRegion
 
 DEFAULT_GROUP = "parameter-groups/cluster/default.aurora-postgresql17"
 
@@ -25,7 +25,7 @@ def test_default_group_is_cut_and_has_nothing_to_edit(console_client: ConsoleCli
     ]
 
 
-def test_events_are_filtered_by_source(console_client: ConsoleClient, fake_lab: FakeRdsRegion) -> None:
+def test_events_are_filtered_by_source(console_client: ConsoleClient, fake_lab: FakeRegion) -> None:
     fake_lab.create_cluster("shop", 2)
     assert {row[1] for row in console_client.get("events?q=shop-1").rows("#events")} == {"shop-1"}
 

@@ -8,7 +8,7 @@ from aurora_lab.console.pages.tabs import TABS
 from aurora_lab.emulator.client import client
 from support.console.account import CAPACITY, EARLIEST, GATEWAY, LATEST, MANAGED_PASSWORD, arn
 from support.console_client import ConsoleClient
-from support.fakes.region import FakeRegion as FakeRdsRegion
+from support.fakes.region import FakeRegion
 from support.fakes.script import patch_everywhere
 
 pytestmark = pytest.mark.extended
@@ -16,7 +16,7 @@ pytestmark = pytest.mark.extended
 
 @pytest.mark.slow(ci=True)
 def test_every_tab_opens_for_every_kind_of_database(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+    console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:
     fake_lab.create_cluster("shop")
     fake_lab.create_rds_instance()
@@ -33,7 +33,7 @@ def test_every_tab_opens_for_every_kind_of_database(
 
 
 def test_cluster_shows_its_endpoints_a_psql_line_and_its_events(
-    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+    console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:
     fake_lab.create_cluster("shop", DatabaseName="orders")
     cluster, page = fake_lab.describe_cluster("shop"), console_client.get("clusters/shop")

@@ -13,8 +13,7 @@ from aurora_lab.emulator.client import cleanup, client
 from aurora_lab.emulator.controlplane import orphans
 from aurora_lab.emulator.endpoints import hosts_file
 from aurora_lab.emulator.runtime import ownership
-from support.fakes.script import patch_imports
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere, patch_imports
 
 
 @pytest.fixture
@@ -43,7 +42,7 @@ def machine(tmp_path, monkeypatch):
     patch_imports(monkeypatch, cleanup, common_home, Home=lambda folder: Home(folder, tmp_path / "data"))
     patch_imports(monkeypatch, cleanup, orphans, stop_orphans=record("stop servers"))
     patch_imports(monkeypatch, cleanup, orphans, kill_orphans=record("kill"))
-    patch_everywhere(monkeypatch, client, "stop_region", record("stop"))
+    patch_everywhere(monkeypatch, client, stop_region=record("stop"))
     monkeypatch.setattr(hosts_file, "HOSTS_PATH", tmp_path / "system")
     (tmp_path / "data").mkdir()
     return machine

@@ -21,8 +21,7 @@ from aurora_lab.emulator.client.client import RegionError, RegionUnhealthyError,
 from aurora_lab.emulator.controlplane import orphans, release
 from aurora_lab.emulator.runtime import processes
 from support.fakes.clock import FakeClock
-from support.fakes.script import patch_imports
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere, patch_imports
 
 PID = 4711
 
@@ -172,8 +171,8 @@ def test_only_an_earlier_release_is_restarted_with_its_settings(
         assert (home.info_file.exists(), runtime, scale) == (False, "containers", 7)
         return new_region
 
-    patch_everywhere(monkeypatch, client, "stop_region", lambda home: home.info_file.unlink())
-    patch_everywhere(monkeypatch, client, "start_region", start_region)
+    patch_everywhere(monkeypatch, client, stop_region=lambda home: home.info_file.unlink())
+    patch_everywhere(monkeypatch, client, start_region=start_region)
     assert client.upgrade_region(home) == (new_region if age is ReleaseAge.EARLIER else info)
     assert home.info_file.exists() is (age is not ReleaseAge.EARLIER)
 
@@ -182,7 +181,7 @@ def test_unhealthy_region_is_left_alone_and_a_stopped_one_is_started(home, regio
     region.responses["status"] = (500, "")
     assert client.inspect_running_region(home) == client.RunningRegion(region.info, ReleaseAge.SAME, 0, 0)
     home.info_file.unlink()
-    patch_everywhere(monkeypatch, client, "start_region", lambda home, progress: (home, progress))
+    patch_everywhere(monkeypatch, client, start_region=lambda home, progress: (home, progress))
     assert client.upgrade_region(home, print) == (home, print)
 
 

@@ -11,8 +11,7 @@ import pytest
 from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, Home, RegionInfo
 from aurora_lab.emulator.client import launchers, moved_environment
 from aurora_lab.emulator.runtime.mysql import binaries
-from support.fakes.script import patch_imports
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere, patch_imports
 
 INFO = RegionInfo(1, 1, "127.0.0.1", 1, "token", "us-west-2", "embedded")
 
@@ -76,7 +75,7 @@ def test_shell_script_counts_as_the_cli_only_if_an_installer_wrote_it(
     program = tmp_path / "aws"
     program.write_text(f"#!/bin/sh\n{second_line}\n")
     program.chmod(0o755)
-    patch_everywhere(monkeypatch, launchers, "aws_cli_version", {str(program): (2, 13, 0)}.get)
+    patch_everywhere(monkeypatch, launchers, aws_cli_version={str(program): (2, 13, 0)}.get)
     assert launchers.find_aws_cli({"PATH": str(tmp_path)}) == (str(program) if is_found else None)
 
 

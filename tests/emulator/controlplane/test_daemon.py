@@ -24,8 +24,7 @@ from aurora_lab.emulator.endpoints.addresses import PublishedPorts
 from aurora_lab.emulator.runtime import select
 from support.fakes.dataplane import fail_with
 from support.fakes.runtime import FakeRuntime
-from support.fakes.script import patch_imports
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere, patch_imports
 
 DISK_FULL = (
     "There is no space left on the disk of HOME or HOME/data. "
@@ -45,7 +44,7 @@ def run_main(tmp_path, monkeypatch, capsys):
 
     def run(*options, run_region=lambda *_args, **_options: None, free_bytes=64 * 2**20):
         monkeypatch.setattr(daemon, "run_region", run_region)
-        patch_everywhere(monkeypatch, shutil, "disk_usage", lambda _path: SimpleNamespace(free=free_bytes))
+        patch_everywhere(monkeypatch, shutil, disk_usage=lambda _path: SimpleNamespace(free=free_bytes))
         code = daemon.main(["--home", str(home), *options])
         lines = capsys.readouterr().out.replace(str(home), "HOME").splitlines()
         return code, [json.loads(line) for line in lines]
@@ -95,15 +94,15 @@ def test_home_is_removed_only_if_its_owner_has_exited(run_main, tmp_path, monkey
         assert run_main(*options) == (0, [])
         assert (tmp_path / "temporary" / "home").is_dir()
     with monkeypatch.context() as patch:
-        patch_everywhere(patch, psutil, "Process", fail_with(psutil.NoSuchProcess(1)))
+        patch_everywhere(patch, psutil, Process=fail_with(psutil.NoSuchProcess(1)))
         assert run_main("--owner", "1") == (0, [])
     assert not (tmp_path / "temporary").exists()
 
 
 def test_failure_to_build_the_region_unlocks_the_home(tmp_path, monkeypatch):
     home = Home(tmp_path, tmp_path / "data")
-    patch_everywhere(monkeypatch, signal, "signal", lambda *_: None)
-    patch_everywhere(monkeypatch, faulthandler, "register", lambda *_: None)
+    patch_everywhere(monkeypatch, signal, signal=lambda *_: None)
+    patch_everywhere(monkeypatch, faulthandler, register=lambda *_: None)
     patch_imports(monkeypatch, daemon, select, select_runtime=lambda _name, _folder: (FakeRuntime(), ""))
     home.state.write_text("not a database")
     with pytest.raises(StateFileError):

@@ -18,7 +18,7 @@ from aurora_lab.emulator.dataplane.types import (
 )
 from aurora_lab.emulator.runtime import processes
 from support.fakes.dataplane import fake_plane, list_names, read_files, write_files
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere
 
 SPEC = InstanceSpec("secondary", "storage-ONE", 6005)
 SOURCE = ReplicationSource(
@@ -33,7 +33,7 @@ def plane(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     def pg_basebackup(_flag: str, target: str, *_: str) -> None:
         write_files(Path(target), {"postgresql.auto.conf": "synchronous_standby_names = 'standby'"})
 
-    patch_everywhere(monkeypatch, processes, "boot_id", lambda: "first boot")
+    patch_everywhere(monkeypatch, processes, boot_id=lambda: "first boot")
     created = fake_plane(GlobalPlane, tmp_path)
     created.servers.sessions.expect("pg_reload_conf", "pg_promote")
     created.servers.runtime.tools["pg_basebackup"] = pg_basebackup
@@ -75,7 +75,7 @@ def test_storage_server_starts_without_its_primary_unless_the_machine_has_reboot
     assert (plane.start_without_primary(SPEC), plane.has_primary(SPEC.name)) == (True, False)
     assert plane.layout.instance_record(SPEC.name).limits["max_connections"] == 500
     assert plane.start_without_primary(InstanceSpec("other", "storage-other", 6006)) is False
-    patch_everywhere(monkeypatch, processes, "boot_id", lambda: "second boot")
+    patch_everywhere(monkeypatch, processes, boot_id=lambda: "second boot")
     assert plane.start_without_primary(SPEC) is False
     plane.replicate_from_primary(SPEC, replace(SOURCE, limits=plane.layout.writer_limits().current))
     assert (len(plane.servers.runtime.tool_calls), plane.start_without_primary(SPEC)) == (2, True)

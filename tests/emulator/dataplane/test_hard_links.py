@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.emulator.dataplane.hard_links import copy_atomically, copy_owner, link_or_copy
+from support.fakes.script import patch_everywhere
 from support.live.cluster import ClusterFactory, DataPlaneCluster
 from support.live.cluster_actions import wait_for_storage_nodes
-from support.patching import patch_everywhere
 
 LINK_ERRNOS = (errno.EPERM, errno.ENOTSUP, errno.ENOSYS, errno.EMLINK, errno.EXDEV, errno.EACCES)
 """The errors on Linux and macOS if a file system has no hard links, or has reached its limit."""
@@ -22,7 +22,7 @@ def disable_hard_links(patch: pytest.MonkeyPatch, code: int) -> None:
     def refuse(*_arguments: object, **_options: object) -> None:
         raise OSError(code, os.strerror(code))
 
-    patch_everywhere(patch, os, "link", refuse)
+    patch_everywhere(patch, os, link=refuse)
 
 
 @pytest.mark.parametrize("code", LINK_ERRNOS, ids=errno.errorcode.get)
@@ -76,7 +76,7 @@ def test_only_root_gives_a_copy_its_sources_owner(
 ) -> None:
     owner = (tmp_path.stat().st_uid + other_owner[0], tmp_path.stat().st_gid + other_owner[1])
     calls: list[tuple[object, ...]] = []
-    patch_everywhere(monkeypatch, os, "geteuid", lambda: user)
-    patch_everywhere(monkeypatch, os, "chown", lambda *arguments: calls.append(arguments))
+    patch_everywhere(monkeypatch, os, geteuid=lambda: user)
+    patch_everywhere(monkeypatch, os, chown=lambda *arguments: calls.append(arguments))
     copy_owner(tmp_path, os.stat_result((0, 0, 0, 0, *owner, 0, 0, 0, 0)))
     assert calls == [(tmp_path, *owner)] * changes

@@ -14,8 +14,7 @@ from aurora_lab.emulator.dataplane.upgrade_checks import Extension
 from aurora_lab.emulator.runtime import postgis
 from support.fakes.dataplane import fake_postgresql_servers, write_files
 from support.fakes.runtime import FakeRuntime
-from support.fakes.script import patch_imports
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere, patch_imports
 
 
 @pytest.fixture
@@ -68,7 +67,7 @@ def test_postgis_is_fetched_for_both_versions_except_in_containers(
     servers: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     majors: list[int] = []
-    patch_everywhere(monkeypatch, postgis, "ensure_postgis", majors.append)
+    patch_everywhere(monkeypatch, postgis, ensure_postgis=majors.append)
     runtime = FakeRuntime("18.6")
     assert (upgrade_checks.try_fetch_postgis(servers, runtime), majors) == ([], [17, 18])
     runtime.name = "containers"
@@ -83,7 +82,7 @@ def test_disk_needs_room_for_two_copies(
     data = write_files(tmp_path / "data", {"a": "", "base/b": "", "base/c": ""})
     patch_imports(monkeypatch, upgrade_checks, wal_archive, file_size=lambda file: (1 << 29) * file.is_file())
     patch_everywhere(
-        monkeypatch, shutil, "disk_usage", lambda folder: SimpleNamespace(free=free * folder.is_dir())
+        monkeypatch, shutil, disk_usage=lambda folder: SimpleNamespace(free=free * folder.is_dir())
     )
     message = "the upgrade needs 3.0 GB of disk space, but only 3.0 GB is free"
     assert upgrade_checks.find_disk_space_problems(servers, data) == [message] * problems

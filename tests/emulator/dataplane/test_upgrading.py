@@ -24,7 +24,7 @@ from support.fakes.dataplane import (
     write_files,
 )
 from support.fakes.runtime import FakeRuntime
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere
 
 REDO = "000000010000000000000007"
 
@@ -51,7 +51,7 @@ def servers(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
         assert (address[0], password) == ("127.0.0.1", PASSWORD)
         return created.sessions.open("new", dbname=dbname)
 
-    patch_everywhere(monkeypatch, connections, "connect", connect)
+    patch_everywhere(monkeypatch, connections, connect=connect)
     return created
 
 

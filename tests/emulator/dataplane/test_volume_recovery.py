@@ -26,7 +26,7 @@ from support.fakes.dataplane import (
     segment,
     write_files,
 )
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere
 
 MASTER = MasterUser("admin", "secret")
 
@@ -75,7 +75,7 @@ def test_bootstrap_that_has_already_set_the_password_is_not_repeated(
             raise psycopg.OperationalError(next(refusals))
         return SimpleNamespace(close=lambda: None)
 
-    patch_everywhere(monkeypatch, connections, "connect", connect)
+    patch_everywhere(monkeypatch, connections, connect=connect)
     servers.layout.set_bootstrap_record(
         BootstrapRecord(Path("template"), segment(1), MASTER, "shop", "second")
     )
@@ -98,7 +98,7 @@ def test_bootstrap_that_has_already_set_the_password_is_not_repeated(
 def test_only_a_wrong_password_is_reset_in_single_user_mode(
     servers: Any, monkeypatch: pytest.MonkeyPatch, refusal: str, message: str, events: list[str]
 ) -> None:
-    patch_everywhere(monkeypatch, connections, "connect", fail_with(psycopg.OperationalError(refusal)))
+    patch_everywhere(monkeypatch, connections, connect=fail_with(psycopg.OperationalError(refusal)))
     servers.runtime.tools["postgres"] = lambda *_: ""
     servers.layout.set_bootstrap_record(
         pending := BootstrapRecord(Path("template"), segment(1), MASTER, "shop", "second")

@@ -19,8 +19,7 @@ from aurora_lab.emulator.dataplane.types import (
 from aurora_lab.emulator.dataplane.wal_archive import BaseBackup
 from aurora_lab.emulator.runtime import files, processes
 from support.fakes.dataplane import add_instance, fake_plane, list_names, segment, write_files
-from support.fakes.script import patch_imports
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere, patch_imports
 
 MB = 1 << 20
 
@@ -45,7 +44,7 @@ def plane(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
         "state = 'streaming'": [(node, True, 1) for node in NODE_NAMES],
         "pg_switch_wal": [(segment(5), 5 * MB + 100)],
     }
-    patch_everywhere(monkeypatch, connections, "connect", lambda *_: sessions.open("replay"))
+    patch_everywhere(monkeypatch, connections, connect=lambda *_: sessions.open("replay"))
     patch_imports(monkeypatch, wal_archiver, files, supports_reflinks=lambda _: False)
     return created
 
@@ -186,7 +185,7 @@ def test_reboot_sets_the_instances_data_aside_only_if_the_backup_can_replace_it(
     open_volume(plane, base_segment)
     plane.servers.runtime.kill_background_tools = lambda _: None
     for boot, expected in (("first", False), ("second", needs_rebuild), ("second", needs_rebuild)):
-        patch_everywhere(monkeypatch, processes, "boot_id", lambda boot=boot: boot)
+        patch_everywhere(monkeypatch, processes, boot_id=lambda boot=boot: boot)
         assert power_cut.invalidate_after_reboot(plane.servers, plane.nodes, plane.backup) is expected
     assert (plane.has_volume(), power_cut.has_rebooted(plane.servers)) == (True, False)
     assert plane.layout.writer_state() == WriterState(None if needs_rebuild else "one")

@@ -11,7 +11,7 @@ from aurora_lab.emulator.dataplane import wal_files
 from aurora_lab.emulator.runtime.base import ToolError
 from support.fakes.dataplane import fail_with, list_names, read_files, segment, write_files
 from support.fakes.runtime import FakeRuntime
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere
 
 MB = 1 << 20
 PARTIAL = ".partial"
@@ -66,7 +66,7 @@ def test_rebuilt_copy_shares_no_file_with_its_peer_and_ends_in_a_partial_segment
 def test_copy_is_kept_if_the_peer_removes_a_segment_during_the_rebuild(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    patch_everywhere(monkeypatch, os, "link", fail_with(FileNotFoundError("trimmed")))
+    patch_everywhere(monkeypatch, os, link=fail_with(FileNotFoundError("trimmed")))
     peer, target = wal_folder(tmp_path / "peer", segment(1)), wal_folder(tmp_path / "target", segment(9))
     with pytest.raises(ToolError, match="target could not be rebuilt from peer: trimmed"):
         wal_files.rebuild_copy(FakeRuntime(), peer, target)

@@ -26,7 +26,7 @@ from support.fakes.dataplane import (
     segment,
     write_files,
 )
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere
 
 MB = 1 << 20
 TARGET_NOT_REACHED = "FATAL: recovery ended before configured recovery target was reached"
@@ -160,7 +160,7 @@ def test_templates_password_shows_that_a_volume_is_not_bootstrapped(
         return password
 
     add_instance(servers, "one")
-    patch_everywhere(monkeypatch, connections, "connect", connect)
+    patch_everywhere(monkeypatch, connections, connect=connect)
     assert wal_replay.try_connect_as_admin(servers, servers.find("one")) == login
 
 
@@ -170,7 +170,7 @@ def replay_lsns(servers: Any, monkeypatch: pytest.MonkeyPatch) -> list[int]:
     lsns = [2 * MB - 1, 2 * MB]
     servers.sessions.answers["pg_last_wal_replay_lsn"] = lambda _: [(lsns.pop(0),)]
     servers.runtime.tools["pg_controldata"] = lambda *_: f"Latest checkpoint's REDO WAL file: {segment(2)}"
-    patch_everywhere(monkeypatch, connections, "connect", lambda *_: servers.sessions.open("replay"))
+    patch_everywhere(monkeypatch, connections, connect=lambda *_: servers.sessions.open("replay"))
     return lsns
 
 

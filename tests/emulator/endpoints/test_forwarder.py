@@ -23,7 +23,7 @@ from aurora_lab.emulator.endpoints.forwarder_process import ForwarderProcess
 from aurora_lab.emulator.endpoints.poller import EpollPoller, SelectorPoller
 from aurora_lab.emulator.endpoints.router import increase_open_files_limit
 from aurora_lab.emulator.runtime import relay
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere
 from support.waiting import eventually
 
 pytestmark = pytest.mark.extended
@@ -266,8 +266,8 @@ def test_open_files_limit_falls_back_to_10240_if_higher_is_rejected(monkeypatch:
             raise ValueError("current limit exceeds maximum limit")
         granted.append(limits[0])
 
-    patch_everywhere(monkeypatch, resource, "getrlimit", lambda _: (256, resource.RLIM_INFINITY))
-    patch_everywhere(monkeypatch, resource, "setrlimit", limit)
+    patch_everywhere(monkeypatch, resource, getrlimit=lambda _: (256, resource.RLIM_INFINITY))
+    patch_everywhere(monkeypatch, resource, setrlimit=limit)
     increase_open_files_limit()
     assert granted == [10240]
 

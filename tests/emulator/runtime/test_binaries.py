@@ -14,7 +14,7 @@ from aurora_lab.emulator.runtime import binaries, package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.binaries import Binaries, client_bin_folder, find_binaries
 from support.commands import run_command
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere
 
 
 def write_fake_binaries(folder: Path, script: str) -> Path:
@@ -106,9 +106,9 @@ def test_failed_download_falls_back_to_system_binaries_and_backs_off(
     system_binaries = binaries.BinariesCandidate(
         write_fake_binaries(tmp_path / "bin", 'echo "postgres (PostgreSQL) 16.1"'), "other", {}
     )
-    patch_everywhere(monkeypatch, package_cache, "cache_folder", lambda: tmp_path)
+    patch_everywhere(monkeypatch, package_cache, cache_folder=lambda: tmp_path)
     monkeypatch.setattr(package_cache, "SHARED_CACHE", tmp_path)
-    patch_everywhere(monkeypatch, package_cache, "ensure_postgres", fail_download)
+    patch_everywhere(monkeypatch, package_cache, ensure_postgres=fail_download)
     monkeypatch.setattr(binaries, "system_candidates", lambda: iter([system_binaries]))
     monkeypatch.setattr(binaries, "_ensure_accessible", lambda selected, _: selected)
     (tmp_path / "packages").mkdir()

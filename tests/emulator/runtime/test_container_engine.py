@@ -12,7 +12,7 @@ from requests import exceptions
 from aurora_lab.emulator.runtime import container_engine, select
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from support.fakes.container_engine import API_VERSION, FakeEngine, rejection
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere
 
 
 def test_connection_uses_the_engines_api_version(fake_engine: FakeEngine) -> None:
@@ -79,8 +79,8 @@ def test_platform_matches_under_either_name_of_an_architecture(
     *,
     matches: bool,
 ) -> None:
-    patch_everywhere(monkeypatch, platform, "system", lambda: "Linux")
-    patch_everywhere(monkeypatch, platform, "machine", lambda: machine)
+    patch_everywhere(monkeypatch, platform, system=lambda: "Linux")
+    patch_everywhere(monkeypatch, platform, machine=lambda: machine)
     fake_engine.description = {"Os": system, "Arch": architecture}
     assert container_engine.matches_local_platform(fake_engine.connect()) is matches
 

@@ -24,8 +24,7 @@ from support.fakes.container_engine import (
     FakeEngine,
     rejection,
 )
-from support.fakes.script import patch_imports
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere, patch_imports
 
 
 @pytest.fixture
@@ -35,7 +34,7 @@ def spec(cluster_root: Path, fake_engine: FakeEngine, monkeypatch: pytest.Monkey
     def is_ready(spec: ServerSpec) -> bool:
         return any((each.name, each.state) == (spec.name, "running") for each in fake_engine.all)
 
-    patch_everywhere(monkeypatch, probe, "is_server_ready", is_ready)
+    patch_everywhere(monkeypatch, probe, is_server_ready=is_ready)
     patch_imports(monkeypatch, server_log, ports, is_port_free=lambda _host, _port: True)
     return ServerSpec("db-one", cluster_root, cluster_root / "my data", 6001, {"work_mem": "8 MB"})
 
@@ -121,7 +120,7 @@ def test_server_that_exits_is_reported_with_its_log(
 def test_server_that_never_accepts_connections_is_killed(
     fake_runtime: ContainerRuntime, fake_engine: FakeEngine, spec: ServerSpec, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    patch_everywhere(monkeypatch, probe, "is_server_ready", lambda _: False)
+    patch_everywhere(monkeypatch, probe, is_server_ready=lambda _: False)
     spec.log_file.write_text("still recovering\n")
     with pytest.raises(
         ServerStartError, match=r"db-one did not accept connections within 0 s.*still recovering"

@@ -13,7 +13,7 @@ import pytest
 from aurora_lab.emulator.runtime import files
 from aurora_lab.emulator.runtime.base import ToolError
 from aurora_lab.emulator.runtime.files import ServerFiles, ServerUser
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere
 from support.waiting import eventually
 
 
@@ -32,7 +32,7 @@ def test_remove_tree_frees_large_file_in_background_thread(
         close(descriptor)
 
     monkeypatch.setattr(files, "LARGE_FILE_BYTES", 100)
-    patch_everywhere(monkeypatch, os, "close", recording_close)
+    patch_everywhere(monkeypatch, os, close=recording_close)
     ServerFiles(ServerUser.current()).remove_tree(folder.parent)
     assert not folder.parent.exists()
     assert eventually(lambda: freed_by, "the large file is closed") == [("freeing files", 0)]
@@ -60,7 +60,7 @@ def test_copy_tree_syncs_large_file_per_chunk_and_preserves_owner_and_mode(
     volume: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     sizes: list[int] = []
-    patch_everywhere(monkeypatch, os, "fdatasync", lambda opened: sizes.append(os.fstat(opened).st_size))
+    patch_everywhere(monkeypatch, os, fdatasync=lambda opened: sizes.append(os.fstat(opened).st_size))
     ServerFiles(ServerUser.current()).copy_tree(volume, copy := volume.with_name("copy"))
     assert len(sizes) == 11
     assert all(size <= 100 * chunks for chunks, size in enumerate(sizes, 2))
@@ -72,7 +72,7 @@ def test_copy_tree_syncs_large_file_per_chunk_and_preserves_owner_and_mode(
 
 def test_copy_tree_aborts_when_destination_is_removed(volume: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     runtime, copy, flushes = ServerFiles(ServerUser.current()), volume.with_name("copy"), []
-    patch_everywhere(monkeypatch, os, "fdatasync", lambda _: flushes.append(runtime.remove_tree(copy)))
+    patch_everywhere(monkeypatch, os, fdatasync=lambda _: flushes.append(runtime.remove_tree(copy)))
     with pytest.raises(ToolError, match="was removed"):
         runtime.copy_tree(volume, copy)
     assert len(flushes) == 1
@@ -85,7 +85,7 @@ def test_copy_tree_on_full_disk_raises_and_removes_partial_copy(
     def raise_enospc(_: int) -> None:
         raise OSError(28, "No space left on device")
 
-    patch_everywhere(monkeypatch, os, "fdatasync", raise_enospc)
+    patch_everywhere(monkeypatch, os, fdatasync=raise_enospc)
     with pytest.raises(ToolError, match="free some space"):
         ServerFiles(ServerUser.current()).copy_tree(volume, copy := volume.with_name("copy"))
     assert not copy.exists()

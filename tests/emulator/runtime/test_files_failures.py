@@ -15,8 +15,7 @@ from aurora_lab.emulator.runtime.base import ToolError
 from aurora_lab.emulator.runtime.files import ServerFiles, ServerUser
 from support.fakes.dataplane import fail_with, read_files, write_files
 from support.fakes.processes import write_script
-from support.fakes.script import in_turn, resolve_answer
-from support.patching import patch_everywhere
+from support.fakes.script import in_turn, patch_everywhere, resolve_answer
 
 FILES = ServerFiles(ServerUser(0, 0, drop_privileges=False))
 
@@ -25,7 +24,7 @@ def test_failed_write_keeps_the_old_file_and_leaves_no_other(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     FILES.write(tmp_path / "state", "old")
-    patch_everywhere(monkeypatch, os, "fsync", fail_with(OSError(errno.EIO, "I/O error")))
+    patch_everywhere(monkeypatch, os, fsync=fail_with(OSError(errno.EIO, "I/O error")))
     with pytest.raises(OSError, match="I/O error"):
         FILES.write(tmp_path / "state", "new", flush=True)
     assert read_files(tmp_path) == {"state": "old"}
@@ -49,7 +48,7 @@ def test_tree_is_copied_without_gnu_cp(tmp_path: Path, monkeypatch: pytest.Monke
 def test_removal_is_retried_but_not_forever(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     error = OSError("Directory not empty")
     with monkeypatch.context() as patch:
-        patch_everywhere(patch, shutil, "rmtree", partial(resolve_answer, in_turn(error, None, error)))
+        patch_everywhere(patch, shutil, rmtree=partial(resolve_answer, in_turn(error, None, error)))
         FILES.remove_tree(tmp_path)
         with pytest.raises(OSError, match="not empty"):
             FILES.remove_tree(tmp_path)
@@ -61,7 +60,7 @@ def test_removal_is_retried_but_not_forever(tmp_path: Path, monkeypatch: pytest.
 def test_subprocess_drops_privileges_if_setpriv_does_not_work(
     monkeypatch: pytest.MonkeyPatch, uid: int, error: Exception
 ) -> None:
-    patch_everywhere(monkeypatch, subprocess, "run", fail_with(error))
+    patch_everywhere(monkeypatch, subprocess, run=fail_with(error))
     user = ServerUser(uid, 8765, drop_privileges=True)
     assert (user.wrap_command(["psql"]), user.popen_options) == (
         ["psql"],

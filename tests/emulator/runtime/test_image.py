@@ -19,8 +19,7 @@ from aurora_lab.emulator.runtime.binaries import Binaries
 from aurora_lab.emulator.runtime.image import NodeImage
 from support.fakes.container_engine import IMAGE_ID, FakeEngine, rejection
 from support.fakes.processes import write_script
-from support.fakes.script import patch_imports
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere, patch_imports
 
 NAME = "aurora-lab/postgres:17"
 
@@ -67,14 +66,14 @@ def machine(fake_engine: FakeEngine, monkeypatch: pytest.MonkeyPatch, tmp_path: 
 
     fake_engine.images.clear()
     fake_engine.description = {"Os": platform.system().lower(), "Arch": platform.machine()}
-    patch_everywhere(monkeypatch, shutil, "which", programs.get)
-    patch_everywhere(monkeypatch, subprocess, "run", run_with_fake_ldd)
+    patch_everywhere(monkeypatch, shutil, which=programs.get)
+    patch_everywhere(monkeypatch, subprocess, run=run_with_fake_ldd)
     patch_imports(monkeypatch, image, binaries, find_binaries=lambda: state.binaries)
     patch_imports(
         monkeypatch, image, versions, ensure_binaries=lambda version: install_postgresql(tmp_path, version)
     )
     patch_everywhere(
-        monkeypatch, locales, "unpack_bundled_locale", lambda folder: (folder / "en_US.utf8").mkdir()
+        monkeypatch, locales, unpack_bundled_locale=lambda folder: (folder / "en_US.utf8").mkdir()
     )
     return state
 

@@ -17,7 +17,7 @@ import pytest
 from aurora_lab.emulator.runtime import binaries, installer, package_cache, postgis
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.downloads import ARCHIVES_FOLDER, DownloadInterruptedError, download_folder
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere
 
 OLDEST_GLIBC = (2, 17)
 """CentOS 7's version. Every maintained distribution has a later one."""
@@ -36,7 +36,7 @@ def required_glibc(file: Path) -> tuple[int, int]:
 @pytest.fixture
 def empty_cache(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Path:
     """Use an empty cache, and return its packages folder."""
-    patch_everywhere(monkeypatch, package_cache, "cache_folder", lambda: tmp_path)
+    patch_everywhere(monkeypatch, package_cache, cache_folder=lambda: tmp_path)
     monkeypatch.setattr(package_cache, "SHARED_CACHE", tmp_path)
     return tmp_path / "packages"
 
@@ -128,7 +128,7 @@ def installs(monkeypatch: pytest.MonkeyPatch) -> Installs:
         requested.append(specs[0])
         write_fake_postgres(staging / "tree", specs[0].split()[1].removesuffix(".*"))
 
-    patch_everywhere(monkeypatch, package_cache, "install_conda_packages", install)
+    patch_everywhere(monkeypatch, package_cache, install_conda_packages=install)
     return requested
 
 
@@ -172,7 +172,7 @@ def test_interrupted_download_is_kept_and_no_fallback_is_started(
         (download_folder(target) / ARCHIVES_FOLDER / "postgresql.conda").write_text("half")
         raise DownloadInterruptedError("the next attempt resumes")
 
-    patch_everywhere(monkeypatch, package_cache, "install_conda_packages", interrupt)
+    patch_everywhere(monkeypatch, package_cache, install_conda_packages=interrupt)
     monkeypatch.setattr(package_cache, "_overlay_pypi_postgres", interrupt)
     with pytest.raises(DownloadInterruptedError, match="resumes"):
         ensure()
@@ -191,7 +191,7 @@ def test_install_of_earlier_release_is_used_until_download_succeeds(
         raise RuntimeUnavailableError("no route to host")
 
     with monkeypatch.context() as patch:
-        patch_everywhere(patch, package_cache, "install_conda_packages", fail_download)
+        patch_everywhere(patch, package_cache, install_conda_packages=fail_download)
         assert package_cache.ensure_postgres("17.10") == package_cache.ensure_postgres("17.10") == earlier
     assert installs == ["failed"]
     (empty_cache / package_cache._FAILURE_MARKER).unlink()
@@ -207,7 +207,7 @@ def test_identical_libraries_of_two_versions_are_hard_linked(monkeypatch: pytest
         (staging / "tree/lib/libicudata.so").write_text("the same")
         (staging / "tree/lib/libpq.so").write_text(version)
 
-    patch_everywhere(monkeypatch, package_cache, "install_conda_packages", install)
+    patch_everywhere(monkeypatch, package_cache, install_conda_packages=install)
     first, second = (package_cache.ensure_postgres(version) / "lib" for version in ("17.10", "18.6"))
     assert (first / "libicudata.so").samefile(second / "libicudata.so")
     assert [(lib / "libpq.so").read_text() for lib in (first, second)] == ["17.10", "18.6"]
@@ -223,7 +223,7 @@ def test_download_that_cannot_run_reports_its_error_and_is_not_cached(
             "#!/bin/sh\necho 'libxml2.so.2: not found' >&2; exit 127\n"
         )
 
-    patch_everywhere(monkeypatch, package_cache, "install_conda_packages", install)
+    patch_everywhere(monkeypatch, package_cache, install_conda_packages=install)
     with pytest.raises(RuntimeUnavailableError, match=r"tried: libxml2\.so\.2: not found$"):
         package_cache.ensure_postgres("17.10")
     assert cached_folders(empty_cache) == []
@@ -235,7 +235,7 @@ def test_moved_cache_folder_causes_reinstall(monkeypatch: pytest.MonkeyPatch, em
     package_cache.ensure_postgres("17.10")
     moved = empty_cache.parent.with_name("moved")
     empty_cache.parent.rename(moved)
-    patch_everywhere(monkeypatch, package_cache, "cache_folder", lambda: moved)
+    patch_everywhere(monkeypatch, package_cache, cache_folder=lambda: moved)
     assert package_cache.find_cached_postgres("17.10") is None
     assert package_cache.ensure_postgres("17.10").parent == moved / "packages"
 
@@ -255,7 +255,7 @@ def test_installer_that_created_virtualenv_is_preferred_if_available(
 ) -> None:
     monkeypatch.delenv("UV", raising=False)
     monkeypatch.setattr(installer, "_recorded_installer", lambda: recorded)
-    patch_everywhere(monkeypatch, shutil, "which", lambda name: name if name in available else None)
+    patch_everywhere(monkeypatch, shutil, which=lambda name: name if name in available else None)
     finder = SimpleNamespace(find_spec=lambda name: name if name in available else None)
     monkeypatch.setattr("aurora_lab.emulator.runtime.installer.PathFinder", finder)
     assert installer._installer_command()[:-1][-1] == {"uv": "uv", "pip": "-m"}[expected]

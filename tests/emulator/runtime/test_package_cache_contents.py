@@ -16,7 +16,7 @@ import pytest
 from aurora_lab.emulator.runtime import installer, package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from support.fakes.processes import write_script
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere
 
 
 @pytest.mark.user
@@ -24,11 +24,9 @@ def test_user_without_a_writable_home_gets_a_private_temporary_cache(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     user = os.geteuid() or 1234
-    patch_everywhere(monkeypatch, os, "geteuid", lambda: user)
-    patch_everywhere(monkeypatch, tempfile, "gettempdir", lambda: str(tmp_path))
-    patch_everywhere(
-        monkeypatch, platformdirs, "user_cache_path", lambda name: tmp_path / "home/.cache" / name
-    )
+    patch_everywhere(monkeypatch, os, geteuid=lambda: user)
+    patch_everywhere(monkeypatch, tempfile, gettempdir=lambda: str(tmp_path))
+    patch_everywhere(monkeypatch, platformdirs, user_cache_path=lambda name: tmp_path / "home/.cache" / name)
     assert package_cache.cache_folder() == tmp_path / "home/.cache/aurora-lab"
     (tmp_path / "home").touch(mode=0o600)  # not even root can enter a file
     (fallback := tmp_path / f"aurora-lab-of-user-{user}").mkdir(mode=0o755)
@@ -39,7 +37,7 @@ def test_user_without_a_writable_home_gets_a_private_temporary_cache(
         with pytest.raises(RuntimeUnavailableError, match="isn't private to your user"):
             package_cache.cache_folder()
     (tmp_path / f"aurora-lab-of-user-{user + 1}").mkdir(mode=0o755)
-    patch_everywhere(monkeypatch, os, "geteuid", lambda: user + 1)
+    patch_everywhere(monkeypatch, os, geteuid=lambda: user + 1)
     with pytest.raises(RuntimeUnavailableError, match="isn't private to your user"):
         package_cache.cache_folder()
 
@@ -82,11 +80,11 @@ def test_pypis_server_is_laid_over_conda_forges_libraries_without_unused_files(
                 entry.size, entry.mode = len(script), 0o700
                 archive.addfile(entry, io.BytesIO(script))
 
-    patch_everywhere(monkeypatch, package_cache, "cache_folder", lambda: tmp_path)
+    patch_everywhere(monkeypatch, package_cache, cache_folder=lambda: tmp_path)
     monkeypatch.setattr(package_cache, "SHARED_CACHE", tmp_path)
     monkeypatch.setattr(package_cache, "POSTGRES_SOURCES", {"17.11": (["postgresql"], ["server==17.11"])})
-    patch_everywhere(monkeypatch, package_cache, "install_conda_packages", install_conda)
-    patch_everywhere(monkeypatch, installer, "download_package", download_wheel)
+    patch_everywhere(monkeypatch, package_cache, install_conda_packages=install_conda)
+    patch_everywhere(monkeypatch, installer, download_package=download_wheel)
     tree = package_cache.ensure_postgres("17.11")
     files = [file for file in tree.rglob("*") if file.is_file() and file.suffix != ".json"]
     assert {str(file.relative_to(tree)): file.read_text().split()[-1] for file in files} == {
@@ -100,7 +98,7 @@ def test_pypis_server_is_laid_over_conda_forges_libraries_without_unused_files(
 
 def test_cache_that_cannot_be_written_is_reported(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     (tmp_path / "packages").touch()
-    patch_everywhere(monkeypatch, package_cache, "cache_folder", lambda: tmp_path)
+    patch_everywhere(monkeypatch, package_cache, cache_folder=lambda: tmp_path)
     with pytest.raises(
         RuntimeUnavailableError, match=r"PostgreSQL 17\.10 could not be installed in .*File exists"
     ):

@@ -13,8 +13,8 @@ from aurora_lab.emulator.dataplane import upgrade_checks
 from aurora_lab.emulator.runtime import package_cache, postgis, rdsutils
 from aurora_lab.emulator.runtime.binaries import find_binaries
 from aurora_lab.emulator.runtime.downloads import NoBuildError
+from support.fakes.script import patch_everywhere
 from support.live.cluster import MASTER, DataPlaneCluster, wait_until
-from support.patching import patch_everywhere
 from support.temp_folders import temporary_server_folder
 
 pytestmark = [
@@ -66,8 +66,7 @@ def test_postgis_is_fetched_once_on_first_authorized_create_extension(
     patch_everywhere(
         monkeypatch,
         package_cache,
-        "install_conda_packages",
-        lambda *arguments: fetched.append(install_fake_postgis(*arguments)),
+        install_conda_packages=lambda *arguments: fetched.append(install_fake_postgis(*arguments)),
     )
     cluster.start(readers=1)
     cluster.query(cluster.one, f"CREATE ROLE guest LOGIN PASSWORD '{MASTER.password}'")
@@ -120,14 +119,14 @@ def test_failed_postgis_fetch_reports_reason_and_leaves_no_files(
     def no_build(*_: object) -> None:
         raise NoBuildError("Cannot solve the request because of: No candidates were found")
 
-    patch_everywhere(monkeypatch, package_cache, "install_conda_packages", no_build)
+    patch_everywhere(monkeypatch, package_cache, install_conda_packages=no_build)
     assert "conda-forge has no PostGIS for PostgreSQL" in str(
         cluster.expect_error(cluster.one, CREATE_POSTGIS_SQL)
     )
     assert cached_names(cache) == []
     assert upgrade_checks.list_extensions(servers, cluster.one.name) == []
 
-    patch_everywhere(monkeypatch, package_cache, "install_conda_packages", install_fake_postgis)
+    patch_everywhere(monkeypatch, package_cache, install_conda_packages=install_fake_postgis)
     cluster.query(cluster.one, CREATE_POSTGIS_SQL)
     assert upgrade_checks.uses_lab_postgis(servers, upgrade_checks.list_extensions(servers, cluster.one.name))
 
@@ -143,6 +142,6 @@ def test_failed_postgis_fetch_reports_reason_and_leaves_no_files(
 def test_create_extension_fails_with_reason_when_server_lacks_postgis_folder(
     cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch, environment: dict[str, str], message: str
 ) -> None:
-    patch_everywhere(monkeypatch, postgis, "server_environment", lambda: environment)
-    patch_everywhere(monkeypatch, package_cache, "install_conda_packages", install_fake_postgis)
+    patch_everywhere(monkeypatch, postgis, server_environment=lambda: environment)
+    patch_everywhere(monkeypatch, package_cache, install_conda_packages=install_fake_postgis)
     assert message in str(cluster.start().expect_error(cluster.one, CREATE_POSTGIS_SQL))

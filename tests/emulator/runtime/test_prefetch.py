@@ -10,7 +10,7 @@ from aurora_lab.emulator.runtime import package_cache, prefetch
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.downloads import NoBuildError
 from aurora_lab.emulator.runtime.mysql import binaries as mysql
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere
 
 
 @pytest.mark.parametrize("package", ["PostGIS", "MySQL"])
@@ -29,9 +29,9 @@ def test_optional_package_is_skipped_only_if_the_system_has_no_build(
 
     tasks = {name: task for name, task in prefetch.download_tasks().items() if package in name}
     monkeypatch.setattr(prefetch, "download_tasks", lambda: tasks)
-    patch_everywhere(monkeypatch, package_cache, "cache_folder", lambda: tmp_path)
+    patch_everywhere(monkeypatch, package_cache, cache_folder=lambda: tmp_path)
     monkeypatch.setattr(package_cache, "SHARED_CACHE", tmp_path)
-    patch_everywhere(monkeypatch, package_cache, "install_conda_packages", fail)
+    patch_everywhere(monkeypatch, package_cache, install_conda_packages=fail)
     monkeypatch.setattr(mysql, "_system_folders", tuple)
     monkeypatch.delenv(mysql.BIN_VARIABLE, raising=False)
     assert prefetch.main() == status

@@ -15,8 +15,7 @@ from click.testing import CliRunner
 
 from aurora_lab.emulator.runtime import compiler, installer, locales, rebuild
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from support.fakes.script import patch_imports
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere, patch_imports
 
 ABSOLUTE_PATH = re.compile(rb"(?<=\0)(?!/proc/self/)(?:-I)?(?:/[\w.+-]{2,}){2,}")
 SOURCE_FILE = re.compile(rb"[\w./+-]*/[\w.+-]+\.[cho](?=\0)")
@@ -92,7 +91,7 @@ def fake_toolchain(monkeypatch: pytest.MonkeyPatch) -> dict[int, tuple[str, str]
         Path(arguments[arguments.index("-o") + 1]).touch()
 
     monkeypatch.setenv("UV", "my-uv")
-    patch_everywhere(monkeypatch, installer, "run_installer", install)
+    patch_everywhere(monkeypatch, installer, run_installer=install)
     patch_imports(monkeypatch, rebuild, compiler, download_zig=lambda _: zig)
     monkeypatch.setattr(rebuild, "HEADER_PACKAGES", pins)
     return pins

@@ -11,8 +11,8 @@ import psutil
 import pytest
 
 from aurora_lab.emulator.runtime import processes, resource_usage
+from support.fakes.script import patch_everywhere
 from support.live.region import eventually
-from support.patching import patch_everywhere
 
 WORKLOAD_SCRIPT = """
 import sys
@@ -57,7 +57,7 @@ def test_cpu_counter_keeps_the_time_of_exited_processes(monkeypatch: pytest.Monk
     totals = []
     for reading in ({1: 1.0, 2: 5.0}, {1: 2.0}, {1: 2.0, 2: 0.5}):
         patch_everywhere(
-            monkeypatch, resource_usage, "cpu_seconds", lambda pids, reading=reading: reading[pids[0]]
+            monkeypatch, resource_usage, cpu_seconds=lambda pids, reading=reading: reading[pids[0]]
         )
         totals.append(counter.read(reading))
     assert totals == [6.0, 7.0, 7.5]
@@ -84,6 +84,6 @@ def test_cpu_time_without_proc_sums_the_processes_that_still_exist(monkeypatch: 
 
     with monkeypatch.context() as patch:
         patch.setattr(sys, "platform", "darwin")
-        patch_everywhere(patch, psutil, "Process", process)
+        patch_everywhere(patch, psutil, Process=process)
         seconds = resource_usage.cpu_seconds([1, 2, 3])
     assert seconds == 4.5

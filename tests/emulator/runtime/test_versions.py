@@ -16,8 +16,7 @@ from aurora_lab.emulator.runtime.versions import (
     offered_versions,
     parse_version,
 )
-from support.fakes.script import patch_imports
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere, patch_imports
 
 SetVersions = Callable[..., None]
 
@@ -103,7 +102,7 @@ def test_postgres_in_shared_cache_is_used_without_download(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     default = find_binaries()
-    patch_everywhere(monkeypatch, package_cache, "cache_folder", lambda: tmp_path)
+    patch_everywhere(monkeypatch, package_cache, cache_folder=lambda: tmp_path)
     monkeypatch.setattr(package_cache, "SHARED_CACHE", default.folder.parents[2])
     monkeypatch.setattr(package_cache, "_download_postgres", None)
     assert binaries.ensure_downloaded_binaries(default.version) == default

@@ -19,7 +19,7 @@ from aurora_lab.emulator.runtime.base import BackgroundToolSpec, RuntimeUnavaila
 from aurora_lab.emulator.runtime.containers import ContainerRuntime
 from support.fakes.container_engine import IMAGE_ID, SANDBOX_OPTIONS, Execution, FakeEngine, rejection
 from support.fakes.processes import idle_process
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere
 from support.waiting import eventually
 
 
@@ -162,7 +162,7 @@ def test_tool_is_frozen_thawed_and_killed(
     monkeypatch: pytest.MonkeyPatch,
     visible: bool,
 ) -> None:
-    patch_everywhere(monkeypatch, container_engine, "are_processes_visible", lambda _: visible)
+    patch_everywhere(monkeypatch, container_engine, are_processes_visible=lambda _: visible)
     with idle_process("pg_receivewal", str(spec.folder)) as child:
 
         def run_in_container(execution: Execution) -> None:

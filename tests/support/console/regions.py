@@ -16,8 +16,7 @@ from aurora_lab.emulator.controlplane.api.server import start_http_server
 from aurora_lab.emulator.controlplane.interfaces import HttpApplications
 from aurora_lab.testing.cluster import Login, ProgramCluster
 from aurora_lab.testing.temporary_region import aws_client
-from support.fakes.region import AdditionalFakeRegion
-from support.fakes.region import start_fake_region as start_fake_rds_region
+from support.fakes.region import start_fake_region
 from support.fakes.served_region import MOTO_SERVICES
 from support.live.region import MASTER_USERNAME, PASSWORD, start_local_region
 
@@ -32,11 +31,10 @@ def fake_region() -> Iterator[Home]:
         # They take most of the time that EC2 needs to load.
         patch.dict(os.environ, MOTO_EC2_LOAD_DEFAULT_AMIS="false"),
         TemporaryDirectory() as folder,
-        start_fake_rds_region(Path(folder)) as region,
+        start_fake_region(Path(folder)) as region,
     ):
         for service in (*MOTO_SERVICES, "ec2", "iam"):
             get_backend(service).clear()
-        region.create_sibling = lambda name, home: AdditionalFakeRegion(name, home, region)  # type: ignore[method-assign]
         app = HttpApplications(region, "fake", lambda: "", lambda: None).app
         with closing(region.regions), closing(start_http_server(app)) as server:
             address, port = region.router_address

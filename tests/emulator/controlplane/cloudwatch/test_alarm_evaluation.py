@@ -10,7 +10,7 @@ from aurora_lab.emulator.controlplane.cloudwatch import alarm_controller, alarm_
 from aurora_lab.emulator.controlplane.cloudwatch.alarm_documents import ALARM
 from aurora_lab.emulator.controlplane.state.metrics import MetricSample, StatisticSet
 from support.fakes.alarms import TILL
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere
 from support.waiting import eventually
 
 NO_DATA = "INSUFFICIENT_DATA"
@@ -221,7 +221,7 @@ def test_evaluation_does_not_overwrite_a_concurrent_change(alarms, monkeypatch):
         return "ALARM", "by the old threshold", "{}"
 
     alarms.put_alarm()
-    patch_everywhere(monkeypatch, alarm_evaluation, "find_state_change", evaluate_during_request)
+    patch_everywhere(monkeypatch, alarm_evaluation, find_state_change=evaluate_during_request)
     alarm = alarms.evaluate()
     assert (alarm["Threshold"], alarm["StateValue"]) == (20, NO_DATA)
 
@@ -237,7 +237,7 @@ def test_failed_evaluation_is_retried_without_a_request(alarms, monkeypatch):
     alarms.restart()
     alarms.put_alarm()
     evaluate = Mock(side_effect=[OSError(), ("ALARM", "at the second try", "{}")])
-    patch_everywhere(monkeypatch, alarm_evaluation, "find_state_change", evaluate)
+    patch_everywhere(monkeypatch, alarm_evaluation, find_state_change=evaluate)
     alarms.controller.open()
     try:
         assert eventually(lambda: alarms.describe()["StateValue"] == "ALARM", "a second evaluation", 5)

@@ -16,8 +16,7 @@ from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE
 from aurora_lab.emulator.controlplane.state.metrics import MetricStore
 from aurora_lab.emulator.dataplane.types import HealthReadings, Measurement
 from support.fakes.region import FakeRegion, start_fake_region
-from support.fakes.script import patch_imports
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere, patch_imports
 
 GIB = 2**30
 HEALTH = HealthReadings(
@@ -60,7 +59,7 @@ def samples(region: FakeRegion, monkeypatch: pytest.MonkeyPatch, request: pytest
     samples = Samples(region, request.node.name)
     monkeypatch.setattr(region, "metrics", MetricStore())
     patch_imports(monkeypatch, metrics_collector, time, monotonic=lambda: samples.now)
-    patch_everywhere(monkeypatch, os, "cpu_count", lambda: 64)
+    patch_everywhere(monkeypatch, os, cpu_count=lambda: 64)
     return samples
 
 

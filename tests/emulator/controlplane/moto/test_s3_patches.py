@@ -12,8 +12,8 @@ from botocore.exceptions import ClientError
 from aurora_lab.emulator.controlplane.moto.persistence import s3_objects
 from aurora_lab.emulator.controlplane.moto.persistence.s3 import OBJECT_VERSION
 from aurora_lab.emulator.controlplane.moto.s3_content import LazyContent
+from support.fakes.script import patch_everywhere
 from support.fakes.served_region import RestartableRegion
-from support.patching import patch_everywhere
 
 pytestmark = pytest.mark.extended
 
@@ -116,7 +116,7 @@ def test_completion_that_the_disk_refused_can_be_repeated(
 
     completion = upload_parts(s3)
     with monkeypatch.context() as patch:
-        patch_everywhere(patch, s3_objects, "write_content", fail)
+        patch_everywhere(patch, s3_objects, write_content=fail)
         with pytest.raises(ClientError, match="DiskFull"):
             s3.complete_multipart_upload(**completion)
     caplog.clear()

@@ -12,7 +12,7 @@ import pytest
 
 from aurora_lab.emulator.dataplane.mysql.sessions import MySqlSessions
 from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere
 
 
 @pytest.fixture
@@ -33,7 +33,7 @@ def server(monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
         state.connections.append(connection)
         return connection
 
-    patch_everywhere(monkeypatch, pymysql, "connect", connect)
+    patch_everywhere(monkeypatch, pymysql, connect=connect)
     no_certificate: Path = None
     state.sessions = MySqlSessions(
         lambda name: {"one": ("127.0.0.1", state.port)}[name], "password", no_certificate

@@ -18,8 +18,7 @@ from aurora_lab.emulator.runtime.mysql import binaries
 from aurora_lab.emulator.runtime.mysql import libraries as mysql_libraries
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, MYSQL_VERSIONS
 from support.fakes.processes import write_script
-from support.fakes.script import patch_imports
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere, patch_imports
 
 OLDEST_VERSION, *_ = MYSQL_VERSIONS
 NO_POSTGRESQL = cast(VersionManager, None)
@@ -98,7 +97,7 @@ def test_missing_or_incomplete_bin_folder_raises_aws_error(
 def test_mysql_in_shared_cache_counts_as_installed(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     """The learner's image relies on this, because it can't download anything."""
     monkeypatch.delenv(binaries.BIN_VARIABLE, raising=False)
-    patch_everywhere(monkeypatch, package_cache, "cache_folder", lambda: tmp_path / "own")
+    patch_everywhere(monkeypatch, package_cache, cache_folder=lambda: tmp_path / "own")
     monkeypatch.setattr(binaries.package_cache, "SHARED_CACHE", tmp_path / "root")
     version = binaries.default_version()
     assert binaries._install_path(version).is_relative_to(tmp_path / "own")
@@ -111,7 +110,7 @@ def test_mysql_in_shared_cache_counts_as_installed(monkeypatch: pytest.MonkeyPat
 @pytest.fixture
 def empty_cache(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Path:
     monkeypatch.delenv(binaries.BIN_VARIABLE, raising=False)
-    patch_everywhere(monkeypatch, package_cache, "cache_folder", lambda: tmp_path / "cache")
+    patch_everywhere(monkeypatch, package_cache, cache_folder=lambda: tmp_path / "cache")
     monkeypatch.setattr(package_cache, "SHARED_CACHE", tmp_path / "shared")
     return tmp_path / "cache"
 
@@ -137,7 +136,7 @@ def test_download_happens_once_and_keeps_only_what_a_server_needs(
         for name in (*needed, *unused):
             write_script(staging / "tree" / name, "echo mysqld Ver 8.4.2").chmod(0o700)
 
-    patch_everywhere(monkeypatch, package_cache, "install_conda_packages", install)
+    patch_everywhere(monkeypatch, package_cache, install_conda_packages=install)
     assert not binaries.is_installed(DEFAULT_VERSION)
     assert (binaries.main(), binaries.main(), capsys.readouterr().out) == (0, 0, "MySQL 8.4.2 is here\n" * 2)
     ((packages, target),) = requests
@@ -169,7 +168,7 @@ def test_systems_mysql_of_the_same_major_version_replaces_a_missing_build(
     def lack_build(*_: object) -> None:
         raise NoBuildError("no build")
 
-    patch_everywhere(monkeypatch, package_cache, "install_conda_packages", lack_build)
+    patch_everywhere(monkeypatch, package_cache, install_conda_packages=lack_build)
     for name in ("mysqld", "mysql_tzinfo_to_sql"):
         write_script(tmp_path / "system" / name, "echo mysqld Ver 8.0.46")
     monkeypatch.setenv("PATH", str(tmp_path / "system"))

@@ -12,7 +12,7 @@ from aurora_lab.emulator.runtime.compiler import ZIG_PACKAGE
 from aurora_lab.emulator.runtime.mysql.build import source_digest
 from aurora_lab.emulator.runtime.mysql.local_build import compiler_arguments, ensure_local_plugin
 from support.fakes.processes import write_script
-from support.patching import patch_everywhere
+from support.fakes.script import patch_everywhere
 
 
 def compiler(output: str) -> str:
@@ -30,8 +30,8 @@ def packages(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Path:
         caches = '[ -n "$ZIG_GLOBAL_CACHE_DIR" ] && [ "$ZIG_LOCAL_CACHE_DIR" = "$ZIG_GLOBAL_CACHE_DIR" ]'
         write_script(folder / "ziglang/zig", f'[ "$1" = cc ] && {caches} || exit 1; {compiler("zig $CPATH")}')
 
-    patch_everywhere(monkeypatch, installer, "download_package", download)
-    patch_everywhere(monkeypatch, package_cache, "cache_folder", lambda: tmp_path / "cache")
+    patch_everywhere(monkeypatch, installer, download_package=download)
+    patch_everywhere(monkeypatch, package_cache, cache_folder=lambda: tmp_path / "cache")
     for name, value in {
         "PATH": tmp_path,
         "CPATH": "headers",
@@ -72,7 +72,7 @@ def test_mysql_runs_without_the_plugin_if_no_compiler_is_available(
     def fail(*_: object) -> None:
         raise error
 
-    patch_everywhere(monkeypatch, installer, "download_package", fail)
+    patch_everywhere(monkeypatch, installer, download_package=fail)
     assert ensure_local_plugin(packages) is None
     assert "could not be compiled (offline)" in caplog.text
     assert [file for file in packages.iterdir() if file.suffix != ".lock"] == []

@@ -13,8 +13,8 @@ from botocore.exceptions import ClientError
 from aurora_lab.emulator.controlplane.moto.persistence import s3_objects
 from aurora_lab.emulator.controlplane.moto.persistence.kinds import BUCKET as BUCKET_RECORD
 from aurora_lab.emulator.controlplane.moto.persistence.s3 import OBJECT_VERSION
+from support.fakes.script import patch_everywhere
 from support.fakes.served_region import RestartableRegion
-from support.patching import patch_everywhere
 
 pytestmark = pytest.mark.extended
 
@@ -150,7 +150,7 @@ def test_upload_to_a_full_disk_changes_nothing(
         raise OSError(errno.ENOSPC, "No space left on device")
 
     s3.put_object(**BUCKET, Key="note", Body=b"old")
-    patch_everywhere(monkeypatch, s3_objects, "write_content", fail)
+    patch_everywhere(monkeypatch, s3_objects, write_content=fail)
     for key in ("note", "new"):
         with pytest.raises(ClientError, match="disk"):
             s3.put_object(**BUCKET, Key=key, Body=b"new")
