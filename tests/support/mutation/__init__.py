@@ -1,1 +1,0 @@
-"""Mutation testing with mutmut. See "Mutation testing" in docs/contributing/tests.md."""
