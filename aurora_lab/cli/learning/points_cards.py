@@ -116,12 +116,9 @@ def grade_to_cards(
         )
     original, copy_name = _original_notebook(notebook, number, paths)
     # An earlier edition may lack exercises, and isn't graded on them.
-    in_edition = {block.exercise for block in merge_answers(original, original)}
-    exercises = {
-        name: exercise
-        for name, exercise in load_lesson(paths.checks_path(number)).exercises.items()
-        if name in in_edition
-    }
+    known = load_lesson(paths.checks_path(number)).exercises
+    names = (block.exercise for block in merge_answers(original, original))
+    exercises = {name: known[name] for name in names if name in known}
     answered = _answered_exercises(notebook, original)
     results = []
     if answered:
