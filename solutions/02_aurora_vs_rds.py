@@ -23,11 +23,11 @@
 # ![Left: three RDS servers, each with its own copy of the data. Right: a writer and two Aurora readers on one
 # cluster volume](attachment:02_two_shops.png)
 #
-# **RDS for PostgreSQL** is ordinary PostgreSQL that AWS runs for you. Aurora belongs to the RDS service too, but in
-# "Aurora vs RDS", and in this lesson, "RDS" means that other product. Its main server, the **primary**, has its own
-# disk [4.6]. In Aurora, all instances share one volume [1.1].
+# **RDS for PostgreSQL** is ordinary PostgreSQL that AWS runs for you. Aurora is part of the RDS service too, but in
+# this lesson, "RDS" always means RDS for PostgreSQL. An RDS database's main server, the **primary**, has its own disk
+# [4.6]. In Aurora, all instances share one volume [1.1].
 #
-# You'll run the same shop on both, and fill in the question marks. The next cell creates the Aurora shop.
+# You'll run the same shop on both, and find out what the picture's question marks stand for. The next cell creates the Aurora shop.
 
 # %% [markdown] tags=["instructor"]
 # | exercise | 02.1 | 02.2 | 02.3 | 02.4 | 02.5 | 02.6 |
@@ -162,7 +162,8 @@ def count_roles(host):
     return Counter(lab.query(host, sql)[0][0] for _ in range(20))
 
 
-for host in (rds_endpoint, replica_endpoint, cluster_endpoint, reader_endpoint):
+ENDPOINTS = [rds_endpoint, replica_endpoint, cluster_endpoint, reader_endpoint]
+for host in ENDPOINTS:
     print(host.split(".us-")[0], dict(count_roles(host)))
 lab.map()
 
@@ -171,11 +172,18 @@ lab.map()
 #
 # You pay for three servers in each shop. How many of them can run a client's `select`? The output shows what each
 # endpoint reached, and the map shows which servers are behind it.
+#
+# Then put the RDS shop's servers to work. Choose `rds_endpoint` or `replica_endpoint` for each:
+#
+# - The **receipt** page reads an order right after its commit, and must always find it.
+# - The sales **report** reads last month's orders for an hour, and must not slow down new ones.
 
 # %% exercise="02.2"
-rds_machines, aurora_machines = ..., ...
+rds_machines, aurora_machines = ..., ...  # how many servers serve reads
+receipt_host, report_host = ..., ...
 ### BEGIN SOLUTION
 rds_machines, aurora_machines = 2, 3
+receipt_host, report_host = rds_endpoint, replica_endpoint
 ### END SOLUTION
 
 # %% check="02.2"
@@ -292,9 +300,9 @@ lab.take_orders(cluster_endpoint, 301, 400)
 lab.map()
 
 # %% [markdown]
-# Next, the AZs trade places: the writers' AZ fails, and `us-west-2c` comes back.
+# Next, the writers' AZ fails, and `us-west-2c` comes back.
 #
-# **Predict.** `rds-copy` and `aurora-3` take over. How many of the 100 confirmed orders are missing?
+# **Predict.** Both shops continue on the servers that they have left. How many of the 100 confirmed orders are missing?
 #
 # - **a** none in either shop
 # - **b** all 100 in RDS, and none in Aurora
@@ -316,7 +324,7 @@ lab.map()
 # ### 02.4 Get both shops running
 #
 # The writers' AZ stays down. Watch the map: one shop recovers by itself. Get the other one running with one of
-# these calls. The rest of the cell then counts the missing orders.
+# these calls, even if its servers still show as down. The rest of the cell then counts the missing orders.
 #
 # - `rds.failover_db_cluster(DBClusterIdentifier=...)` makes an Aurora reader the writer.
 # - `rds.reboot_db_instance(DBInstanceIdentifier=..., ForceFailover=True)` fails over to an RDS standby.
@@ -335,7 +343,7 @@ print("Missing in RDS:", rds_lost, "Missing in Aurora:", aurora_lost)
 lab.check("02.4")
 
 # %% [markdown]
-# Both servers were down while the orders came in. `rds-copy` only has what was replicated to it before that. But Aurora
+# `rds-copy` and `aurora-3` were down while the orders came in. `rds-copy` only has what was replicated to it before that. But Aurora
 # stored each order in the shared volume before confirming it [1.3], so `aurora-3` has them all [4.7].
 #
 # A promoted replica also keeps its own endpoint, so you have to change every client's settings [4.21]. Aurora's cluster
@@ -472,7 +480,7 @@ lab.check("02.6")
 # Storage is extra on both. By default, Aurora also charges for I/O [8.4], and RDS doesn't [8.23]. For a new database,
 # also price a newer generation than `db.r6g`, such as `db.r8g` [12.14].
 #
-# - **Choose RDS** if you need either automatic failover or a server for reads, and a minute or two of downtime in a
+# - **Choose RDS** if you need automatic failover or a server for reads, but not both, and a minute or two of downtime in a
 #   failover is acceptable [4.2]. It costs less, and the bill is easier to predict.
 # - **Choose Aurora** if you need both, or a faster failover: often under 30 s [4.8].
 

@@ -6,6 +6,7 @@ the check runs, and puts the old names back into the card.
 Some checks need no row, because they skip a step whose variable or table is missing. Old notebooks rely on that:
 
     01.1               orders 1 to 20 were taken before the exercise
+    02.2               no `ENDPOINTS`, and so no hosts to choose
     02.6               no `setups`
     03.8               no stale read is noted
     04.4, 04.5, 04.6   no random cases

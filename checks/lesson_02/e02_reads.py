@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import count_connections, read_number, require_cluster
+from ..common import count_connections, read_number, read_string, require_cluster
 from .common import CLUSTER, PRIMARY, REPLICA, require_instance_available, require_rds_instance
 
 
@@ -11,7 +11,8 @@ from .common import CLUSTER, PRIMARY, REPLICA, require_instance_available, requi
     hints=[
         "A server runs your `select` only if an endpoint leads to it. A writable server serves reads, too.",
         "Which RDS server has no endpoint? And how many servers are behind Aurora's reader endpoint?",
-        "Almost the whole answer: in RDS, leave out the standby. In Aurora, count the writer and each reader.",
+        "Almost the whole answer: in RDS, leave out the standby. In Aurora, count the writer and each reader. A commit "
+        "doesn't wait for the replica, so only the report can use it.",
     ],
     wrong={
         "counted-the-standby": Wrong(
@@ -27,8 +28,18 @@ from .common import CLUSTER, PRIMARY, REPLICA, require_instance_available, requi
             "rds_machines, aurora_machines = 2, 2\n",
             "The writer serves reads, and so does each of the readers behind the reader endpoint.",
         ),
+        "stale-receipt": Wrong(
+            "rds_machines, aurora_machines = 2, 3\nreceipt_host, report_host = replica_endpoint, replica_endpoint\n",
+            "Your counts are right. But a commit doesn't wait for the replica, so it may not have a new order yet "
+            "[4.5].",
+        ),
+        "report-on-primary": Wrong(
+            "rds_machines, aurora_machines = 2, 3\nreceipt_host, report_host = rds_endpoint, rds_endpoint\n",
+            "The rest is right. But the report would share its server's CPUs and disk with the orders, and it doesn't "
+            "need the newest rows.",
+        ),
     },
-    variables=("rds_machines", "aurora_machines"),
+    variables=("rds_machines", "aurora_machines", "receipt_host", "report_host", "ENDPOINTS"),
     prediction=Prediction(
         "abc",
         "b",
@@ -40,7 +51,7 @@ from .common import CLUSTER, PRIMARY, REPLICA, require_instance_available, requi
     ),
 )
 def check_readable_instances(region: RegionView, evidence: Evidence) -> Passed:
-    """Check that rds-shop has a read replica in us-west-2c, and that both counts are right.
+    """Check that rds-shop has a read replica in us-west-2c, and that the counts and the hosts are right.
 
     All three endpoints must have been queried.
     """
@@ -99,4 +110,26 @@ def check_readable_instances(region: RegionView, evidence: Evidence) -> Passed:
             f"`aurora_machines` is {aurora_count:g}.",
             "How many of the cluster's instances serve reads.",
         )
+    if evidence.get("ENDPOINTS"):
+        _verify_hosts(evidence, hosts[PRIMARY], hosts[REPLICA])
     return Passed(f"In RDS, 2 of 3 servers serve reads. In Aurora, {aurora_count:g} of {aurora_count:g} do.")
+
+
+def _verify_hosts(evidence: Evidence, primary: str, replica: str) -> None:
+    receipt, report = (read_string(evidence, name) for name in ("receipt_host", "report_host"))
+    for name, host in (("receipt_host", receipt), ("report_host", report)):
+        if host not in (primary, replica):
+            raise Mistake(
+                "other-host",
+                f"`{name}` is {host[:80]}.",
+                "One of the RDS shop's two endpoints.",
+                "Use the variable `rds_endpoint` or `replica_endpoint`, without quotes.",
+            )
+    if receipt != primary:
+        raise Mistake(
+            "stale-receipt", "The receipt page reads from the replica.", "It always finds its order."
+        )
+    if report != replica:
+        raise Mistake(
+            "report-on-primary", "The report runs on the primary.", "It can't slow down new orders."
+        )
