@@ -367,8 +367,9 @@ def define_failover_exercise(exercise_id: str, cluster: str = "webshop", needs: 
         wrong={
             "stopped": Wrong(
                 failover_program(first_line, caught="ConnectionError"),
-                "Your cell's output has the error that stopped it. The program has to get past three: the broken "
-                "connection, a new connection that fails, and an order that's already stored.",
+                "Read your cell's output. If the program ended, it has to get past three errors: the broken "
+                "connection, a new connection that fails, and an order that's already stored. If it was still "
+                "running, check that it reconnects, and with `autocommit=True`: otherwise nothing is committed.",
             ),
             "missing": Wrong(
                 failover_program(first_line, on_error="number += 1"),

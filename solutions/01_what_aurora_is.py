@@ -251,9 +251,10 @@ lab.predict("01.4", choice)
 # Move the shop to a new instance, `bakery-2`, in another AZ, and lose no order. The Region has `us-west-2a`,
 # `us-west-2b` and `us-west-2c`.
 #
-# The owner suspects that instances pass the orders on to each other. Do the move in a way that rules this out.
+# A colleague suspects that a new instance copies the orders from the old one. Do the move in a way that rules this out.
 #
-# You have `bakery.add_instance(name, zone)` and `bakery.delete_instances(name)`.
+# You have `bakery.add_instance(name, zone)` and `bakery.delete_instances(name)`. The cell's last line shows that
+# the orders are still there.
 
 # %% exercise="01.4"
 ### BEGIN SOLUTION
@@ -316,8 +317,8 @@ lab.check("01.5")
 
 # %% [markdown]
 # Why six, two in each AZ? A commit needs four of them, its **quorum** [1.4]. So writes go on without a whole AZ, and
-# the data survives even if a third copy fails meanwhile [1.5]. You pay for only one: by default, $0.10 per GB per month
-# (us-east-1, 2026-07) [8.1].
+# the data survives even if a third copy fails meanwhile [1.5]. You pay for only one copy: by default, $0.10 per GB per
+# month (us-east-1, 2026-07) [8.1].
 #
 # A cluster has one writer and up to 15 readers [1.1]. Readers add capacity for reads, but not for writes. If the writer
 # fails, Aurora **promotes** a reader to be the new writer. This is a **failover**.

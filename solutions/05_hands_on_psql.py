@@ -91,8 +91,8 @@ lab.predict("05.1", choice)
 lab.check("05.1")
 
 # %% [markdown]
-# The cluster is encrypted, with a key that AWS owns. (`StorageEncrypted` is true only for a key in your account
-# [11.12].)
+# The cluster is encrypted, with a key that AWS owns. (The API's field `StorageEncrypted` is true only for a key in
+# your account [11.12].)
 #
 # **Predict.** `create-db-instance` has no option for the role. What makes an instance the writer?
 #
@@ -110,11 +110,11 @@ lab.predict("05.2", choice)
 # %% [markdown]
 # ### 05.2 Add an instance
 #
-# Create `library-1` in the AZ `us-west-2a`. Its CPUs will be 60% busy, day and night. Choose its **class** [12.14]. A
-# higher digit means newer hardware.
+# Create `library-1` in the AZ `us-west-2a`. It's for production, and its CPUs will be 60% busy, day and night. Choose
+# its **class** [12.14]:
 #
-# - `db.t4g.medium` is **burstable**: it has a low CPU baseline, and can exceed it.
-# - `db.r6g.large` and `db.r8g.large` are **memory optimized**, and cost more.
+# - `db.t4g.medium` is **burstable**: it's built for a low CPU baseline with occasional peaks.
+# - `db.r6g.large` and the newer `db.r8g.large` are **memory optimized**, and cost more.
 #
 # Use `aws rds create-db-instance`, with these options:
 #
@@ -268,7 +268,7 @@ lab.check("05.4")
 #    database. The password stays invisible as you type.
 # 2. At the prompt, `\conninfo` shows your connection, and `\dt` lists the tables. If the output pauses, press `q`.
 # 3. Run `show transaction_read_only;`, including the semicolon. Quit with `\q`.
-# 4. Repeat this with the reader endpoint. What's different? Then close the terminal.
+# 4. Repeat this with the reader endpoint. A reader answers `on`. Then close the terminal.
 #
 # <span class="other-editors">Outside JupyterLab, first run `eval "$(uv run aurora-lab env)"`.</span>
 
@@ -386,7 +386,7 @@ lab.check("05.7")
 # ## 5 · Fail over
 #
 # In a failover, Aurora promotes the reader with the lowest **promotion tier**, unless you name another [4.9]. The
-# default is 1 [4.11]. A colleague has given `library-3` tier 0:
+# default tier is 1 [4.11]. A colleague has given `library-3` tier 0:
 
 # %%
 rds.modify_db_instance(
@@ -418,7 +418,7 @@ lab.predict("05.8", choice)
 # book. Do you need `--target-db-instance-identifier NAME`? Which endpoint takes the insert?
 #
 # On AWS, the cluster stays `available` for a few seconds after your request, so `wait` alone may return too early
-# [4.23]. **Wait for the result itself:** a new writer. `&&` skips that loop if the request fails.
+# [4.23]. **Wait for the result itself:** a new writer. The `while` loop does that, and `&&` skips it if the request fails.
 #
 # ```sh
 # writer() {
@@ -507,7 +507,7 @@ library.add_instance("library-3", "us-west-2c", size="db.r8g.large")
 # ## 6 · Your program meets a failover
 #
 # This program keeps one connection open, and stores 20 orders a second. The lab's `%%drill` runs it, and fails
-# `library` over to a random reader.
+# `library` over to a random reader. Just before, it pauses some storage nodes, so that a commit is in flight.
 #
 # **Predict.** What does this program do when the cluster fails over?
 #
@@ -542,11 +542,11 @@ lab.reveal("05.11")
 # %% [markdown]
 # ### 05.11 Survive a failover
 #
-# This version retries, waits longer each time (**backoff**), and eventually gives up. But it only catches a reader's
-# error. Make it store **every number exactly once**. Run it after each step:
+# This version retries, waits longer each time (**backoff**), and eventually gives up. But it only catches the error
+# of an insert on a reader. Make it store **every number exactly once**. Run it after each step:
 #
 # 1. **Reconnect.** A connection that breaks or can't be opened raises `psycopg.OperationalError`. Catch both errors,
-#    with `except (A, B)`. When `session.closed` is true, you need a new connection.
+#    with `except (A, B)`. When `session.closed` is true, you need a new connection, with the same settings.
 # 2. **Make the retry safe.** Read the new error: how did that order get there? With `on conflict do nothing` at its
 #    end, an insert skips a duplicate.
 
@@ -614,8 +614,8 @@ lab.map("library")
 # ![A laptop reaches a cluster through its VPC, or an express cluster over the
 # internet](attachment:05_laptop_to_aws.png)
 #
-# In AWS's web console, first create a **budget** that excludes credits and emails you. It only warns, and hours late [8.49]. Then use your
-# own terminal, not the lab's, with psql and the latest AWS CLI. You also need:
+# In AWS's web console, first create a **budget** that emails you. Have it exclude credits (AWS's vouchers), which would
+# hide your usage. It only warns, and hours late [8.49]. Then use your own terminal, not the lab's, with psql and the latest AWS CLI. You also need:
 
 # %% [markdown]
 # 1. **Credentials.** If your account has a root user, create an **IAM** user with console access and

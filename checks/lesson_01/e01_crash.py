@@ -40,7 +40,8 @@ CRASH_ADVICE = 'Take the orders with `fault="instance bakery-1"`, which crashes 
         ),
         "other-count": Wrong(
             query_code("select count(*) from orders where id <= 200", "missing"),
-            "The missing orders are the 200 that were confirmed, minus those that the table has.",
+            "The missing orders are the 200 that were confirmed, minus those that the table has. Subtract "
+            "inside the SQL.",
         ),
         "query-text": Wrong(
             'missing = "select 200 - count(*) from orders"\n',
@@ -105,7 +106,7 @@ def check_crash(region: RegionView, evidence: Evidence) -> Passed:
         )
     if not has_connected_since(region, cluster, until):
         raise Mistake(
-            "constant", "No query has run since the last order was taken.", "A query that counts the orders."
+            "constant", "Your latest answer didn't query the database.", "A query that counts the orders."
         )
     orders_after = sum(order.taken_at > recovered_at for order in orders.values())
     return Passed(

@@ -78,7 +78,7 @@ _INSERT_WITH_WRITTEN_BY = """insert into books (title, year, written_by)
     prediction=Prediction(
         "abc",
         "b",
-        "Neither side settles for less. With `verify-full`, psql refuses a server that it can't verify [3.28]. Since "
+        "With `verify-full`, psql refuses a server that it can't verify [3.28]. Since "
         "version 17, Aurora PostgreSQL by default rejects a client that doesn't encrypt [3.27].",
         tempting="**c**. But an impostor could send a file, too.",
         ask="Does your own program say which `sslmode` it wants? What does it get if it doesn't?",

@@ -72,8 +72,13 @@ def check_cleanup(region: RegionView, evidence: Evidence) -> Passed:
                 f"`{CLUSTER}` is gone, but first it failed over to {promoted}.",
                 "No failover.",
             )
+        snapshots = [
+            name for name, item in region.snapshots().items() if item["DBClusterIdentifier"] == CLUSTER
+        ]
+        left = f" Snapshots cost money until you delete them, and you have {format_names(snapshots)}."
         return Passed(
             f"`{CLUSTER}` and its instances have been deleted.{describe_deletion_failover(promoted)}"
+            f"{left if snapshots else ''}"
         )
     if cluster["Status"] == "deleting":
         raise Pending(

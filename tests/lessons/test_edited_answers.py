@@ -386,7 +386,7 @@ CASES = [
     ),
     case("05.10", "no-cluster", {'events("library")': drops("deleted")}),
     case("05.10", "no-cluster", {"library-2": drops("deleted")}),
-    case("05.10", PASSES, {}, "writer-first", final_writer=None),
+    case("05.10", PASSES, {"snapshots()": returns({})}, "writer-first", final_writer=None),
     case("05.11", "stopped", {"logs(": returns([])}, "reconnects-only"),
     case("05.10", "still-deleting", {CLUSTER: status("deleting")}, "cluster-left"),
     case("05.10", "stopped", {CLUSTER: status("stopping")}, "cluster-left"),

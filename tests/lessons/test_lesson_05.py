@@ -13,6 +13,7 @@ from aurora_lab.course.checking.verdicts import run_check
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.region_view import SqlError
+from support.course.replay import replay_edited
 
 LESSON = load_lesson(find_places().checks_path("05"))
 REFUSAL, CONNECTIONS, CUSTOM, NO_READER = (LESSON[name] for name in ("05.5", "05.6", "05.7", "05.9"))
@@ -112,3 +113,10 @@ def test_insert_before_readers_are_gone_gets_its_own_advice(
     with pytest.raises(Mistake) as raised:
         NO_READER.check(region, {})
     assert (raised.value.name, advice in raised.value.explanation) == (mistake, True)
+
+
+def test_cleanup_card_names_the_clusters_remaining_snapshots():
+    snapshots = {"last": {"DBClusterIdentifier": "library"}, "mine": {"DBClusterIdentifier": "own"}}
+    verdict = replay_edited("05.10", {"snapshots()": lambda _: snapshots})
+    assert verdict.passed
+    assert verdict.seen.endswith("you have last.")

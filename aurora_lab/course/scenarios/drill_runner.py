@@ -209,7 +209,9 @@ def _describe_outcomes(outcomes: Sequence[Outcome], *, has_card: bool) -> list[s
     else:
         lines.append(f"Your program {describe_exit(last.exit_code)}.")
     errors = [
-        f"Its last error: {item.last_line[:MAX_QUOTED_CHARACTERS]}" for item in outcomes if item.last_line
+        f"The last error that it printed: {item.last_line[:MAX_QUOTED_CHARACTERS]}"
+        for item in outcomes
+        if item.last_line
     ]
     return lines + errors[-1:]
 

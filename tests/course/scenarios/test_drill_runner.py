@@ -84,7 +84,7 @@ def test_graded_drill_has_three_times_as_long(fakes, region, cluster, drill, *, 
         ({"mistakes": ["hangs"]}, ["Your program was still running when the drill ended."]),
         (
             {"exit_code": 3, "mistakes": ["ended"], "last_line": "AdminShutdown"},
-            ["Your program ended with exit code 3.", "Its last error: AdminShutdown"],
+            ["Your program ended with exit code 3.", "The last error that it printed: AdminShutdown"],
         ),
     ],
 )

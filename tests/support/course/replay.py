@@ -18,7 +18,7 @@ from support.course import recordings
 
 Edits = Mapping[str, Callable[[Any], Any]]
 """Maps a part of a call's text, such as `alarm(` or `from loans`, to a function from its response to a new one."""
-UNRECORDED_CALLS = ('instances("webshop")',)
+UNRECORDED_CALLS = ('instances("webshop")', "snapshots()")
 """Calls that checks make only for notebooks of earlier editions. An edit supplies the response."""
 
 
