@@ -22,7 +22,7 @@ from aurora_lab.course.display.rows import Rows
 from aurora_lab.course.scenarios.global_database import leave_global_database, wait_for_global_sync
 from aurora_lab.course.scenarios.helpers import CREATE_SECONDS, delete_instance, wait_until_available
 from aurora_lab.course.scenarios.shown_calls import create_client
-from aurora_lab.course.scenarios.unreachable_hosts import STOPPED_STATUSES
+from aurora_lab.course.scenarios.unreachable_hosts import STOPPED_STATUSES, failed_zones
 from aurora_lab.course.scenarios.waiting import (
     StillWaitingError,
     cluster_filters,
@@ -181,7 +181,7 @@ class LabCluster:
     def wait_until_available(self) -> None:
         """Wait until the cluster and its instances are available, and the cluster endpoint resolves to the writer.
 
-        In a global database, also wait until the cluster is synchronized.
+        In a global database, also wait until the cluster is synchronized. Don't wait for instances whose AZ is down.
         """
         cluster = self.describe()
         if reason := describe_lost_read_quorum(Home(default_home()), self.name):
@@ -189,7 +189,7 @@ class LabCluster:
         is_global = wait_for_global_sync(self.rds, cluster)
         self._wait_for_available_status()
         if instances := self.instances():
-            self.rds.get_waiter("db_instance_available").wait(Filters=self.filters)
+            self._wait_for_instances(instances)
         if is_global or cluster["Engine"] == MYSQL_ENGINE:
             time.sleep(self.dns_ttl())  # its endpoint may just have moved
         elif instances and SERVERLESS_CLASS not in {item["DBInstanceClass"] for item in instances.values()}:
@@ -198,6 +198,16 @@ class LabCluster:
 
     def _wait_for_available_status(self) -> None:
         self.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.name)
+
+    def _wait_for_instances(self, instances: dict[str, Document]) -> None:
+        waiter = self.rds.get_waiter("db_instance_available")
+        pending = {name: item for name, item in instances.items() if item["DBInstanceStatus"] != "available"}
+        if not (pending and (down := failed_zones(self.rds.meta.region_name, min(pending)))):
+            waiter.wait(Filters=self.filters)
+            return
+        for name, instance in pending.items():
+            if instance.get("AvailabilityZone") not in down:
+                waiter.wait(DBInstanceIdentifier=name)
 
     def _wait_until_writer_reachable(self) -> None:
         """Connect to the cluster endpoint until that succeeds or fails with a permanent error.

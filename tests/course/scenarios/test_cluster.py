@@ -70,6 +70,13 @@ def test_wait_until_available_retries_only_errors_of_a_failover(fakes, error, se
     assert fakes.printed() == ["Waiting: shop has no reachable writer yet."] * bool(seconds)
 
 
+def test_wait_until_available_skips_instances_whose_az_is_down(fakes):
+    fakes.add_instance("shop-3", DBInstanceStatus="failed", AvailabilityZone="us-west-2c")
+    fakes.patch_imports(cluster_module, failed_zones=lambda *_: ["us-west-2c"])
+    fakes.cluster.wait_until_available()
+    assert fakes.clock.now == 0
+
+
 def test_wait_until_available_says_at_once_that_the_read_quorum_is_lost(fakes):
     fakes.patch_imports(
         cluster_module, describe_lost_read_quorum=lambda _home, name: f"{name} has no read quorum."
