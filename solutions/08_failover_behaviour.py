@@ -91,8 +91,8 @@ lab.reveal("08.1")
 # %% [markdown]
 # ### 08.1 Change the promotion order
 #
-# `toll-3` is too small to be the writer. Make it Aurora's last choice, and test that with a failover. Which tier do
-# you change, and which of these steps comes first?
+# `toll-3` is too small to be the writer. Hand its role to another instance, and make it Aurora's last choice. Even a
+# crash between these two steps must not promote it again. Which tier do you change, and which step comes first?
 #
 # ```python
 # rds.failover_db_cluster(DBClusterIdentifier="toll")
@@ -294,7 +294,7 @@ with bridge.measure("keepalives", keepalives):
 # Keep the keepalives, and choose settings so that the client:
 #
 # - finds the new writer through whichever endpoint reaches it first [3.12]
-# - never uses an old address, or stays on a reader
+# - doesn't keep an old address, and doesn't stay on a reader
 # - gives up on a silent machine within a few seconds, whether it's connecting or sending
 
 # %% [markdown]
@@ -641,6 +641,7 @@ with bridge.measure("alone"):
     )
     ### END SOLUTION
 lab.fault("az", "us-west-2a", "undo")
+toll.wait_until_available()
 bridge.plot("alone")
 
 # %% check="08.8"
@@ -676,7 +677,8 @@ lab.predict("08.9", choice)
 # `run` retries the errors in the tuple `RETRY_ON`. It waits longer each time (**backoff**), and gives up after two
 # minutes. Make the program keep going, and store **every payment exactly once**.
 #
-# Start with the errors: which of these can another attempt fix? Then compare the numbers beside the plot's gap.
+# Start with the errors: which of these can another attempt fix? Then compare the numbers around the gap in
+# your plot.
 #
 # | `psycopg.errors.` | raised when |
 # |---|---|
@@ -890,7 +892,7 @@ lab.aws.remove_everything()
 # <!-- held by test_failover_closes_writer_connections_and_keeps_promoted_readers_open | test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed -->
 # | TCP timeouts, on Linux | a vanished machine | |
 # <!-- held by test_only_matching_tcp_setting_detects_dropped_packets | test_vanished_writer_comes_back_a_second_after_the_clients_timeout -->
-# | the AWS driver, and its exceptions | DNS: the lab resolves the names | seconds, says AWS [7.13] |
+# | the AWS driver, and its exceptions | DNS: the lab resolves the names | failover within seconds [7.13] |
 # <!-- held by test_failover_plugin_reconnects_to_new_writer | test_answer_is_cached_until_ttl_expires, test_only_stale_dns_plugin_reaches_new_writer_during_dns_ttl -->
 # | a commit that succeeds but is never acknowledged | three paused storage nodes | nodes that you can't pause |
 # <!-- held by test_failover_recovers_all_commits_from_three_storage_nodes_alone | test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails -->

@@ -430,7 +430,7 @@ lab.predict("15.4", choice)
 # ### 15.4 Get a deployment ready
 #
 # Production needs the new column, and a deployment that is ready to switch over. Call `depot.query(ADD_PHOTO)` and
-# `deploy()`, in an order that works. Add whatever else production needs: so far, you've only changed the clone.
+# `deploy()`, in an order that works. Add whatever else production needs: so far, you've only fixed the clone.
 #
 # A deployment includes a major upgrade, so expect to wait.
 

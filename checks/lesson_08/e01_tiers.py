@@ -45,7 +45,8 @@ toll.wait_until_available()
         ),
         "earlier-failover": Wrong(
             _FAIL_OVER + _set_tier_code("toll-3", 15),
-            "You can't tell yet whether the new tiers work. Fail over after you change them.",
+            "Between the two steps, `toll-3` was a reader in tier 0, so a crash would have promoted it again. Change "
+            "the tier first.",
         ),
         "not-the-last": Wrong(
             _set_tier_code("toll-2", 0) + _FAIL_OVER,

@@ -32,8 +32,8 @@ def _measure_code(name: str, incident: str) -> str:
         ),
         "one-instance": Wrong(
             _measure_code("planned", _FAIL_OVER) + _measure_code("killed", "toll.kill_writer"),
-            "The writer didn't change during this measurement. The call must be indented inside the `with` block, "
-            "and needs its parentheses, as in `toll.kill_writer()`.",
+            "The writer didn't change during this measurement. A reboot doesn't fail over. A call that does, such "
+            "as `toll.kill_writer()`, must be inside the `with` block, and have its parentheses.",
         ),
         "same-incident": Wrong(
             _measure_code("planned", _KILL) + _measure_code("killed", _KILL),

@@ -221,7 +221,8 @@ class ParcelDepotScenario(Scenario):
             )
             if timeout.expired(f"{status} {deployment.get('Tasks')}") or status in FINAL_STATUSES:
                 advice = f'To wait longer: deployment = scanners.wait_for_deployment("{until}")'
-                print_line(f"The deployment isn't {until}. {deployment.get('StatusDetails') or advice}")
+                details = deployment.get("StatusDetails") or advice
+                print_line(f"The deployment isn't {until}. {details[0].upper()}{details[1:]}")
                 return deployment
             time.sleep(0.2)
 
