@@ -33,24 +33,11 @@ const ACTIONS = [
 const hasCode = (source) => /^\s*(?!#|%%)\S/m.test(source);
 const create = (tag, properties) => Object.assign(document.createElement(tag), properties);
 
-// If two saves overlap, JupyterLab reports that the file has changed on disk. Both maps are keyed by document context.
-const runningSaves = new WeakMap();
-const queuedSaves = new WeakMap();
-
-function trackSaves(context) {
-  let endSave = () => {};
-  context.saveState.connect((_, state) => {
-    endSave();
-    if (state === "started") runningSaves.set(context, new Promise((resolve) => (endSave = resolve)));
-  });
-}
-
-export function save(context) {
-  const saved = Promise.allSettled([queuedSaves.get(context)])
-    .then(() => runningSaves.get(context))
-    .then(() => context.save());
-  queuedSaves.set(context, saved);
-  return saved;
+// If two saves overlap, such as ours and an autosave, JupyterLab reports that the file has changed on disk.
+function queueSaves(context) {
+  const save = context.save.bind(context);
+  let latest;
+  context.save = () => (latest = Promise.allSettled([latest]).then(save));
 }
 
 export async function createPlugins(library) {
@@ -118,7 +105,7 @@ export async function createPlugins(library) {
     NotebookActions.executed.connect((_, { notebook, cell }) => {
       const context = documents.contextForWidget(notebook.parent);
       if (documents.autosave && context?.contentsModel?.writable && isCheck(cell) && hasPassed(cell)) {
-        save(context).catch(console.warn);
+        context.save().catch(console.warn);
       }
     });
     // The command has started its cells and selected the next one by now.
@@ -144,7 +131,7 @@ export async function createPlugins(library) {
     };
     app.docRegistry.addWidgetExtension("Notebook", {
       createNew: (panel, context) => {
-        trackSaves(context);
+        queueSaves(context);
         context.ready.then(async () => {
           const number = context.model.getMetadata("aurora_lab")?.lesson;
           if (!number) return;
@@ -372,7 +359,7 @@ class LessonPage {
     }
     if (sourceOf(answer) !== before) throw new Error("Nothing was inserted, because the cell was being edited. Try again.");
     answer.model.sharedModel.setSource(source);
-    await save(this.#panel.context);
+    await this.#panel.context.save();
   }
 
   // Rendering again keeps the container, and replaces its children.
@@ -435,7 +422,7 @@ class LessonPage {
   // Runs a call of `lab`, and adds what it shows to a cell's outputs.
   async #runBelow(cell, call) {
     const { context, sessionContext } = this.#panel;
-    if (call.startsWith("lab.set_up")) await save(context); // It may need the earlier answers.
+    if (call.startsWith("lab.set_up")) await context.save(); // It may need the earlier answers.
     await sessionContext.ready;
     const kernel = sessionContext.session?.kernel;
     if (!kernel) throw new Error("This notebook has no kernel. Choose Kernel > Restart Kernel, and try again.");

@@ -75,7 +75,7 @@
       const mine = (asking = new AbortController());
       showGradingProgress(node, panel.title.label, mine.signal);
       try {
-        await save(context);
+        await context.save();
         node.innerHTML = await ask(app.serviceManager.serverSettings, context.path, mine.signal);
         (await coursePlugins).labelCards(node.children);
       } catch (error) {
@@ -247,7 +247,7 @@
     text.setSource(source);
     notebook.scrollToCell(cell);
     // The grader reads the file. JupyterLab has its own dialog for a save that fails.
-    save(panel.context).catch(() => {});
+    panel.context.save().catch(() => {});
     return `Inserted into ${place} as ${language}.`;
   }
 
@@ -260,7 +260,6 @@
 
   const coursePlugins = import(new URL("course_plugins.js", document.currentScript.src));
   const sideMap = import(new URL("side_map.js", document.currentScript.src));
-  const save = async (context) => (await coursePlugins).save(context);
   window._JUPYTERLAB = window._JUPYTERLAB ?? {};
   window._JUPYTERLAB["aurora-lab"] = {
     init: async (scope) => {
