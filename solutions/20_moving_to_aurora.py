@@ -223,6 +223,9 @@ lab.reveal("20.3")
 lab.check("20.3")
 
 # %% [markdown]
+# The usual way is `--no-owner`: the tables then belong to the user who restores them. Keep `--single-transaction` at
+# work, because without it, `pg_restore` carries on after an error.
+#
 # ### 20.4 Give the shop its own role
 #
 # The shop logs in as the master user, so one bug could drop a table. AWS recommends a role with only the privileges
@@ -400,8 +403,8 @@ shop.plot_downtime()
 
 # %% [markdown]
 # The line is flat during the downtime. With a dump, all data is copied and indexed during that time. With a
-# replica, it was copied beforehand, which can take several hours per terabyte [19.1]. On AWS, the promotion itself
-# can take a few minutes [19.3], so a dump may be quicker for a small database. Rehearse both.
+# replica, it was copied beforehand, which can take several hours per terabyte [19.1]. For a shop this small, the dump
+# may be quicker, above all on AWS, where a promotion can take a few minutes [19.3]. Rehearse both.
 #
 # **Rolling back.** Until the first order is stored on `shop-new`, you can roll back: point the shop at `shop-old` again.
 # After that, nothing copies new orders back, so a rollback loses them. Test the promoted cluster before you resume.
@@ -421,7 +424,7 @@ lab.query(trial_host, "delete from orders where id = %s", min(confirmed))
 # ### 20.7 Count the lost orders
 #
 # Make `count_missing` return how many of the `confirmed` orders are **not** stored on `host`. The cell runs it against
-# both clusters.
+# both clusters. `shop-trial` also lacks every order since its dump.
 
 
 # %% exercise="20.7"
@@ -509,6 +512,7 @@ shop.wait_for_alarm("shop-old-in-use")
 
 # %%
 shop.delete_everything()
+lab.progress()
 
 # %% [markdown]
 # ## Summary

@@ -20,8 +20,8 @@ _INDEXES_QUERY = "select count(*) from pg_indexes where schemaname = 'public' an
     wrong={
         "not-restored": Wrong(
             _RESTORE.format("--dbname=shop --no-privileges"),
-            "Read the cell's first error. If it is about `agency`, the restore still tries to change the tables' "
-            "owner. If it is a `SyntaxError`, make `%%bash` the cell's first line.",
+            "If the cell shows an error, read the first one. If it is about `agency`, the restore still tries to "
+            "change the tables' owner. If it is a `SyntaxError`, make `%%bash` the cell's first line.",
         ),
         "other-database": Wrong(
             _RESTORE.format("--dbname=postgres --no-owner"),
