@@ -39,6 +39,7 @@
 import json
 import os
 import time
+from unittest.mock import patch
 
 import boto3
 import psycopg
@@ -348,7 +349,8 @@ lab.predict("14.5", choice)
 # ### 14.5 Keep the branches connected
 #
 # Each branch connects in the morning, runs one query, and then sits idle. Its program can't reconnect. Change
-# `connect_branch()` so that the connection survives a failover.
+# `connect_branch()` so that the connection survives a failover. A proxy can't move an open transaction to another
+# server [7.41], and by default, psycopg starts one with the first query.
 #
 # The cell after your answer tests five branches, along with five direct connections.
 
@@ -539,30 +541,48 @@ lab.reveal("14.7")
 # %% [markdown]
 # ### 14.7 Survive a rotation
 #
-# Change `checkout_login()` so that it still works after a rotation. This time, `log_in_twice` rotates the password
-# between the two connections.
+# The checkout opens a connection for each sale. Change `connect_checkout()` so that no sale fails after a rotation.
+# Each call to Secrets Manager takes time and costs money [7.60], so make as few as you can.
+#
+# The cell after your answer connects, rotates the password, and connects again. Then it counts your calls during ten
+# more sales.
 
 # %% exercise="14.7"
 cached = read_secret()
 
 
-def checkout_login():
-    return {"host": WRITER, "user": cached["username"], "password": cached["password"]}
+def connect_checkout():
+    return psycopg.connect(host=WRITER, user="florist", password=cached["password"])
 
 
 ### BEGIN SOLUTION
-def checkout_login():
-    current = read_secret()
-    return {"host": WRITER, "user": current["username"], "password": current["password"]}
+def connect_checkout():
+    try:
+        return psycopg.connect(host=WRITER, user="florist", password=cached["password"])
+    except psycopg.OperationalError:
+        cached.update(read_secret())
+        return psycopg.connect(host=WRITER, user="florist", password=cached["password"])
 
 
 ### END SOLUTION
-sales = clients.log_in_twice(checkout_login, "checkout", meanwhile=rotate_password)
+
+# %%
+sales = clients.log_in_twice(connect_checkout, "checkout", meanwhile=rotate_password)
+secret_calls = 0
+if sales == 2:
+    with patch.object(secrets, "get_secret_value", wraps=secrets.get_secret_value) as spy:
+        for _ in range(10):
+            connect_checkout().close()
+    secret_calls = spy.call_count
+    print("Calls to Secrets Manager during ten more sales:", secret_calls)
 
 # %% check="14.7"
 lab.check("14.7")
 
 # %% [markdown]
+# A cache that only expires would leave the checkout locked out until then. AWS's own caching library waits an hour by
+# default [7.60].
+#
 # Before you turn this on at work, note two things. The proxy's own secret is now out of date, so point the proxy at the
 # secret that RDS manages. And neither blue/green deployments (lesson 15) nor global databases support a managed
 # password [7.45].
@@ -753,7 +773,7 @@ lab.aws.remove_everything()
 # - After a failover, a pool can keep connections to the old writer. Use `target_session_attrs=read-write`, or a proxy.
 # - RDS Proxy can't share a pinned connection. Read its log, and move `set` statements to the initialization query.
 # - An IAM token expires after 15 minutes [7.44], so create one for each connection.
-# - A rotated password only breaks new connections, so read the secret whenever you connect.
+# - A rotated password only breaks new connections, so cache the secret, and read it again when a login fails.
 
 # %% [markdown]
 # ## Commands to use at work

@@ -23,6 +23,7 @@ Some checks need no row, because they skip a step whose variable or table is mis
     11.4               no table `lobby_reading`
     13.2               no `cheapest`
     13.5, 13.6         fewer tables, and no checksum in `diary`
+    14.7               no `secret_calls`
     15.4               an abandoned green cluster costs no point
     20.5, 20.6         no table `gift_cards`
     18.4               the SQL is in `query`, and not in the output

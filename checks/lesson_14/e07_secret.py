@@ -6,17 +6,13 @@ from aurora_lab.course.region_view import RegionView
 from ..common import format_names, read_number
 from .common import CLUSTER, MASTER_USER, latest_logins, require_shop_cluster
 
-_RETURN_CURRENT_LOGIN = 'return {"host": WRITER, "user": "florist", "password": read_secret()["password"]}'
+_CONNECT = 'psycopg.connect(host=WRITER, user="florist", password={})'
+_CACHED = _CONNECT.format('cached["password"]')
+_CURRENT = _CONNECT.format('read_secret()["password"]')
 
 
-def _login_code(setup: str, body: str, meanwhile: str = "rotate_password") -> str:
-    return f"""
-{setup}
-def checkout_login():
-    {body}
-
-sales = clients.log_in_twice(checkout_login, "checkout", meanwhile={meanwhile})
-"""
+def _connect_code(body: str) -> str:
+    return f"cached = read_secret()\n\ndef connect_checkout():\n    {body}\n"
 
 
 @exercise(
@@ -24,44 +20,41 @@ sales = clients.log_in_twice(checkout_login, "checkout", meanwhile={meanwhile})
     "Survive a rotation",
     needs=("14.6",),
     hints=[
-        "`cached` keeps the value that the secret had when the cell started.",
-        "`read_secret()` returns the current value. Call it inside the function.",
-        "Fill in the blank:\n"
-        "def checkout_login():\n"
-        "    current = ...\n"
-        '    return {"host": WRITER, "user": current["username"], "password": current["password"]}',
+        "`cached` is right until the next rotation. How does your function find out that there has been one?",
+        "A refused login raises `psycopg.OperationalError`. Only then do you need `read_secret()`. Keep its result.",
+        "Fill in the blanks:\n"
+        "def connect_checkout():\n"
+        "    try:\n"
+        "        return ...\n"
+        "    except psycopg.OperationalError:\n"
+        "        cached.update(read_secret())\n"
+        "        return ...",
     ],
     wrong={
         "second-refused": Wrong(
-            _login_code(
-                "cached = read_secret()",
-                'return {"host": WRITER, "user": cached["username"], "password": cached["password"]}',
-            ),
-            "After a rotation, only the new password works. Call `read_secret()` inside your function, so that it "
-            "runs for every connection.",
+            _connect_code(f"return {_CACHED}"),
+            "After a rotation, only the new password works. Your function has to get it from `read_secret()`, and "
+            "still return a connection for this sale.",
         ),
         "none-worked": Wrong(
-            _login_code(
-                "",
-                'return {"host": WRITER, "user": "florist", "password": "fresh-tulips-14"}',
-            ),
-            "The answer cell prints the error. Your function has to return `host`, `user` and `password`. Only "
-            "`read_secret()` has the current password: the proxy's secret and `PGPASSWORD` still have the old one.",
-        ),
-        "same-password": Wrong(
-            _login_code("", _RETURN_CURRENT_LOGIN, "lambda: None"),
-            "Without a rotation, any client works. Keep `meanwhile=rotate_password` in the last line.",
+            _connect_code("return " + _CONNECT.format('"fresh-tulips-14"')),
+            "The test's cell prints the error. `florist` logs in with the password from `read_secret()`. It can't use "
+            "a token, and `PGPASSWORD` has the old password.",
         ),
         "not-the-master": Wrong(
-            _login_code(
-                "",
+            _connect_code(
                 'token = rds.generate_db_auth_token(WRITER, PORT, "reporter")\n'
-                '    return {"host": WRITER, "user": "reporter", "password": token}',
+                '    return psycopg.connect(host=WRITER, user="reporter", password=token)'
             ),
             "This client has to log in as the master user, whose password is in the secret.",
         ),
+        "many-calls": Wrong(
+            _connect_code(f"return {_CURRENT}"),
+            "No sale fails, but the password only changes once a week. Read it when you need to, and keep the new "
+            "value for the next sale.",
+        ),
     },
-    variables=("sales",),
+    variables=("sales", "secret_calls"),
     prediction=Prediction(
         "abc",
         "b",
@@ -74,7 +67,7 @@ sales = clients.log_in_twice(checkout_login, "checkout", meanwhile={meanwhile})
     ),
 )
 def check_secret_rotation(region: RegionView, evidence: Evidence) -> Passed:
-    """Check that the master user connected before and after a password rotation."""
+    """Check that the master user connected before and after a password rotation, and caches the password."""
     expected = "A connection before the password changes, and one after."
     if "MasterUserSecret" not in require_shop_cluster(region):
         raise Mistake(
@@ -98,7 +91,18 @@ def check_secret_rotation(region: RegionView, evidence: Evidence) -> Passed:
         logins[0].opened_at < changed_at < logins[1].opened_at
         for changed_at in _password_change_times(region)
     ):
-        raise Mistake("same-password", "The password didn't change between the two connections.", expected)
+        raise Mistake(
+            "same-password",
+            "The password didn't change between the two connections.",
+            expected,
+            "Without a rotation, any client works. Keep `meanwhile=rotate_password` in the test.",
+        )
+    if evidence.get("secret_calls") is not None and (calls := read_number(evidence, "secret_calls")) > 1:
+        raise Mistake(
+            "many-calls",
+            f"Ten sales with the same password made {calls:g} calls to Secrets Manager.",
+            "No calls while the password stays the same.",
+        )
     return Passed("RDS rotated the password, and the client connected before and after.")
 
 

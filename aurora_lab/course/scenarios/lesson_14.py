@@ -204,29 +204,29 @@ class FlowerShopScenario(Scenario):
         return alive
 
     def log_in_twice(self, login: Callable[[], Any], name: str, meanwhile: Callable[[], object]) -> int:
-        """Connect twice with the parameters from `login()`, and call `meanwhile()` in between.
+        """Connect twice, and call `meanwhile()` in between. `login()` returns a connection, or its parameters.
 
         Each connection is recorded in the table `logins`. Return how many of the two succeeded.
         """
         for attempt, ordinal in enumerate(("first", "second"), start=1):
             try:
-                params = login()
-            except Exception as error:
-                print_line(f"`{login.__name__}()` raised an error. {type(error).__name__}: {error}")
-                return attempt - 1
-            if not isinstance(params, dict):
-                print_line(
-                    f"The function must return a dictionary, but it returned a {type(params).__name__}."
-                )
-                return attempt - 1
-            try:
-                with psycopg.connect(**(params | {"autocommit": True})) as session:
+                result = login()
+                if not isinstance(result, dict | psycopg.Connection):
+                    kind = type(result).__name__
+                    print_line(
+                        f"The function must return a connection or a dictionary, but it returned a {kind}."
+                    )
+                    return attempt - 1
+                with psycopg.connect(**result) if isinstance(result, dict) else result as session:
                     session.execute("insert into logins (name, part) values (%s, %s)", [name, attempt])
                 print_line(f"The {ordinal} connection works.")
             except psycopg.Error as error:
                 print_line(
                     f"The {ordinal} connection was refused. {str(error).split('failed: ')[-1].strip()}"
                 )
+                return attempt - 1
+            except Exception as error:
+                print_line(f"`{login.__name__}()` raised an error. {type(error).__name__}: {error}")
                 return attempt - 1
             if attempt == 1:
                 meanwhile()

@@ -115,7 +115,7 @@ def test_live_connections_are_counted_once_and_by_route(fakes, shop, is_closed_b
     [
         ({"user": "new", "autocommit": False}, 2, "The second connection works."),
         ({"user": "old"}, 1, "The second connection was refused. FATAL: expired"),
-        ("token", 1, "The function must return a dictionary, but it returned a str."),
+        ("token", 1, "The function must return a connection or a dictionary, but it returned a str."),
         (KeyError("password"), 1, "`login()` raised an error. KeyError: 'password'"),
     ],
 )
