@@ -166,6 +166,8 @@ class ProxiedDatabase:
         self.server_sessions: list[ServerSession] = []
         self.login_errors: list[RefusedError] = []
         """The server refuses its next logins with these."""
+        self.login_lock = threading.Lock()
+        """Logins wait while a test holds it."""
         self.pins: list[tuple[str, str]] = []
         self._clients: list[Client] = []
         self._threads: list[threading.Thread] = []
@@ -232,7 +234,8 @@ class ProxiedDatabase:
         with connection, suppress(ClosedError, OSError):
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             channel = Channel(connection)
-            channel.read_exactly(8)
+            with self.login_lock:
+                channel.read_exactly(8)
             connection.sendall(b"N")  # declines TLS
             channel.read_exactly(int.from_bytes(channel.read_exactly(4), "big") - 4)
             if self.login_errors:

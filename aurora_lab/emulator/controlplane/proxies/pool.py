@@ -248,12 +248,19 @@ class ConnectionPool:
             self.loop.call_later(RETRY_SECONDS, self._expire_and_retry)
 
     def _expire_and_retry(self) -> None:
-        """Fail the requests that have timed out, and try again to connect for the others."""
+        """Fail the requests that have timed out, and try again to connect for the others.
+
+        A request doesn't time out while a connection is being opened for it. A faster lab clock shortens the timeout,
+        but not the login.
+        """
         self._is_retry_scheduled = False
         cutoff = monotonic() - self._get_config().borrow_timeout_seconds
-        while self._queue and self._queue[0].requested_at <= cutoff:
+        for request in [queued for queued in self._queue if queued.requested_at <= cutoff]:
+            if request not in self._queue or (self._connecting[request.pool_key] and not self._last_failure):
+                continue
             reason = self._last_failure or "all connections are in use"
-            self._queue.popleft().on_error(
+            self._queue.remove(request)
+            request.on_error(
                 RefusedError(
                     "53300", "Timed-out waiting to acquire database connection", f"Last cause: {reason}."
                 )

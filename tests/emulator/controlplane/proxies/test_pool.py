@@ -30,6 +30,16 @@ def test_request_times_out_in_a_full_pool_and_the_session_goes_on(fake_proxy, me
     assert client.call(query("select 2")) == ["1:select 2", "C", "ZI"]
 
 
+def test_request_does_not_time_out_while_its_connection_is_being_opened(fake_proxy):
+    client, other = fake_proxy.connect(), fake_proxy.connect("other")
+    fake_proxy.configure(borrow_timeout_seconds=0)
+    with fake_proxy.login_lock:
+        client.send(query("select 1"))
+        eventually(lambda: fake_proxy.counts()[0], "the pool is full")
+        assert other.call(query("select 2")) == ["53300", "ZI"]
+    assert client.read() == ["1:select 1", "C", "ZI"]
+
+
 def test_timeout_says_that_no_database_is_available(fake_proxy):
     fake_proxy.addresses = []
     fake_proxy.configure(borrow_timeout_seconds=0)
