@@ -106,8 +106,9 @@ def test_wrong_answers_fail_with_their_own_mistakes(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("lesson", LESSONS)
+@pytest.mark.parametrize("lesson", ["00", "05", "13"])
 def test_unanswered_lesson_earns_no_points(lesson: str, shared: SharedResources) -> None:
+    """The test of the wrong answers also has each unanswered exercise of every lesson fail."""
     results = grade_lesson(lesson, PLACES.notebook_path(lesson), shared=shared)
     assert {result.exercise: (result.points, result.seen) for result in results} == dict.fromkeys(
         LESSONS[lesson].exercises, (0, "Not answered.")
