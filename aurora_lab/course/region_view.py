@@ -92,6 +92,8 @@ class RegionView:
     def __init__(self, info: RegionInfo, ca_file: Path) -> None:
         self.info = info
         self._ca_file = ca_file
+        self.lesson = ""
+        """The lesson that is being checked, if the region records which resources are that lesson's."""
 
     @classmethod
     def from_home(cls, home: Home) -> RegionView:
@@ -142,13 +144,22 @@ class RegionView:
         return _first(self._describe_all("describe_db_clusters", DBClusterIdentifier=identifier))
 
     def find_renamed_cluster(self, identifier: str) -> str | None:
-        """Return the current identifier of the cluster that was renamed from `identifier`, or None."""
+        """Return the current identifier of the cluster that was renamed from `identifier`, or None.
+
+        Only the lesson's own count: users rename theirs to free the name.
+        """
         for cluster in self._describe_all("describe_db_clusters"):
             name = cluster["DBClusterIdentifier"]
             renamed = f"Renamed cluster from {identifier} to {name}."
-            if any(event["Message"] == renamed for event in self.events(name)):
+            if any(event["Message"] == renamed for event in self.events(name)) and self._is_lessons(name):
                 return str(name)
         return None
+
+    def _is_lessons(self, cluster: str) -> bool:
+        return not self.lesson or any(
+            (item["id"], item["owner"]) == (cluster, self.lesson)
+            for item in self._call_lab_api("live")["clusters"]
+        )
 
     def global_cluster(self, identifier: str) -> Document | None:
         """Return the global database from DescribeGlobalClusters, or None."""

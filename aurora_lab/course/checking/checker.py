@@ -33,6 +33,7 @@ from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.checking.verdicts import REGION_GONE, Verdict, run_check
 from aurora_lab.course.exercises import Evidence, Exercise, Lesson, load_lesson
 from aurora_lab.course.places import CourseError, find_places
+from aurora_lab.course.records.run_journal import read_journal
 from aurora_lab.course.region_view import RegionGoneError, RegionView
 
 ExerciseMetadata = dict[str, Any]
@@ -77,6 +78,9 @@ class CheckerServer:
             view = self.region_view()
         except RegionGoneError as error:
             return Verdict(exercise.id, False, REGION_GONE, str(error), "A running region.")
+        lesson = exercise.id.partition(".")[0]
+        # Where cells have no ids, as in Colab, there is no journal, and everything is the user's.
+        view.lesson = lesson if read_journal(self.home, lesson) else ""
         return run_check(exercise, view, evidence)
 
     def get_lesson(self, number: str) -> Lesson:

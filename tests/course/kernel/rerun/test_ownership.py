@@ -15,12 +15,14 @@ from aurora_lab.course.kernel.rerun.lesson_cells import LessonCells
 from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.run_journal import journal_path
+from aurora_lab.course.region_view import RegionView
 from aurora_lab.emulator.client.client import RegionError, call_lab_api
 from aurora_lab.emulator.controlplane.savepoints.resources import list_resources
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER
 from aurora_lab.emulator.controlplane.state.authors import find_owner
 from aurora_lab.emulator.controlplane.state.outages import is_zone_down_for
 from support.fakes.lesson_region import Kernel, write_lesson
+from support.waiting import eventually
 
 PLACES = find_places()
 NAMES = {"given_names": ["cluster shop"], "asked_names": ["cluster copy"]}
@@ -243,6 +245,24 @@ def test_lesson_cannot_aim_a_fault_at_the_users_database(lab, fault):
     lab.rds.create_db_instance(DBInstanceIdentifier="own-1", **INSTANCE)
     with attributed_to("91"), pytest.raises(RegionError, match="isn't lesson 91's"):
         call_lab_api(lab.home, "fault", fault)
+
+
+def test_refusal_names_the_users_cluster_and_not_the_instance_that_was_to_join_it(lab):
+    lab.create_cluster("own")
+    with attributed_to("91"), pytest.raises(ClientError, match="The cluster own isn't lesson 91's"):
+        lab.rds.create_db_instance(DBInstanceIdentifier="new-1", **INSTANCE)
+
+
+@pytest.mark.parametrize(("owner", "found"), [("91", "moved"), ("user", None)])
+def test_check_finds_a_renamed_cluster_only_if_it_is_the_lessons(lab, owner, found):
+    with attributed_to(owner):
+        lab.create_cluster("own")
+    rename = {"NewDBClusterIdentifier": "moved", "ApplyImmediately": True}
+    lab.rds.modify_db_cluster(DBClusterIdentifier="own", **rename)
+    view = RegionView.from_home(lab.home)
+    eventually(lambda: view.find_renamed_cluster("own"), "the cluster is renamed")
+    view.lesson = "91"
+    assert view.find_renamed_cluster("own") == found
 
 
 def test_outage_affects_the_lessons_that_started_it_or_else_everybody(lab):
