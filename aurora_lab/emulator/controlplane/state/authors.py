@@ -46,15 +46,23 @@ def find_author(store: Store, resource_identity: str) -> Author:
 
 def find_owner(store: Store, kind: str, key: str, document: DocumentView) -> str | None:
     """Return the resource's creator, or None if it is shared. A child, such as an instance, has its parent's owner."""
+    root = _find_root(store, kind, key, document)
+    return find_author(store, identity(*root))["creator"] if root else None
+
+
+def _find_root(
+    store: Store, kind: str, key: str, document: DocumentView
+) -> tuple[str, str, DocumentView] | None:
+    """Return the resource, or its topmost parent. Return None if it is shared."""
     rules = ATTRIBUTED_KINDS[kind]
     if _is_shared(kind, key, document) or SERVICE_NAME.match(rules.name(key, document)):
         return None
     if not (parent := rules.parent(key, document)):
-        return find_author(store, identity(kind, key, document))["creator"]
+        return kind, key, document
     for other_kind, other_rules in ATTRIBUTED_KINDS.items():
         for other_key, other in store.view(Kind[Document](other_kind)).items():
             if other_kind in COVERED_KINDS and parent in other_rules.handles(other_kind, other_key, other):
-                return find_owner(store, other_kind, other_key, other)
+                return _find_root(store, other_kind, other_key, other)
     return None  # The parent is being created or deleted, and has its own check.
 
 
@@ -104,13 +112,14 @@ def _is_shared(kind: str, key: str, document: DocumentView) -> bool:
 
 def refuse_unless_owner(store: Store, lesson: str, kind: str, key: str, document: DocumentView) -> None:
     """Raise AwsError if the resource has another owner. That rolls back the request's transaction."""
-    owner = find_owner(store, kind, key, document)
-    if owner in (None, lesson):
+    root = _find_root(store, kind, key, document)
+    if root is None or (owner := find_owner(store, *root)) == lesson:
         return
+    kind, key, document = root
     rules = ATTRIBUTED_KINDS[kind]
     name = rules.name(key, document)
     advice = "Use a terminal, the console or a cell of your own."
-    if owner in ("", USER) and not rules.parent(key, document):
+    if owner in ("", USER):
         advice += f' If you made it for this lesson, first run lab.hand_over("{lesson}", "{name}").'
     problem = (
         f"The {rules.noun} {name} isn't lesson {lesson}'s, so the lab doesn't let that lesson change it."
