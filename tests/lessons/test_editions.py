@@ -10,9 +10,7 @@ import pytest
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.editions import archive_edition, list_editions, read_solution, select_edition
 from aurora_lab.course.places import CourseError, CoursePaths, find_places
-from aurora_lab.grader.grade import GradeOptions
-from support.course.lesson_runs import grade_notebook
-from support.course.lesson_sources import skip_without_mysql
+from support.course.lesson_runs import grade_lesson
 
 PLACES = find_places()
 ARCHIVED = [
@@ -94,9 +92,7 @@ def test_solution_comes_from_the_same_edition() -> None:
 @pytest.mark.slow
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(("edition", "lesson"), ARCHIVED)
-def test_solved_notebook_of_an_earlier_edition_gets_all_points(edition: CoursePaths, lesson: str) -> None:
-    skip_without_mysql(lesson)
-    options = GradeOptions(runtime="embedded", scale=50.0, cell_timeout_seconds=90.0)
-    results = grade_notebook(edition.solved_notebook_path(lesson), options)
+def test_solved_notebook_of_an_earlier_edition_gets_all_points(edition, lesson, shared_fork_server):
+    results = grade_lesson(lesson, edition.solved_notebook_path(lesson), shared=shared_fork_server)
     assert results
     assert [result for result in results if not result.passed] == []
