@@ -272,6 +272,10 @@ def _ignore_metrics_for(region: RegionState, saved: Sequence[Resource], seconds:
 
 def _may_be_down(region: RegionState, document: Document) -> bool:
     """Return whether an AZ outage may affect the database. A savepoint can predate the outage's detection."""
+    # A read replica starts only while its source runs.
+    source = region.store.view(INSTANCE).get(document.get("ReadReplicaSourceDBInstanceIdentifier", ""))
+    if source is not None and _may_be_down(region, dict(source)):
+        return True
     zones = zone_outages(region)
     # A cluster and an RDS standby have no zone in their documents.
     return document["AvailabilityZone"] in zones if "AvailabilityZone" in document else bool(zones)
