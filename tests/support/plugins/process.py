@@ -40,6 +40,9 @@ def pytest_configure(config: pytest.Config) -> None:
     # Without cached bytecode, each of thousands of subprocesses would compile its modules again.
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     sys.dont_write_bytecode = False
+    # The developer's own profile and connection settings would reach the clients that tests create.
+    for name in [name for name in os.environ if name.startswith(("AWS_", "PG"))]:
+        del os.environ[name]
     # A script's background job ignores SIGINT, and the programs that the tests interrupt would inherit that.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
