@@ -427,6 +427,7 @@ for car in range(501, 561):
         cursor.execute(INSERT_CAR, [car])
         ### END SOLUTION
 session.close()
+release_resources()  # stops the driver's threads, which monitor the instances
 toll.query("""select gate, taken_by, count(*), min(car), max(car)
   from passage group by 1, 2 order by 4""")
 

@@ -21,6 +21,7 @@ for car in range(501, 561):
     except FailoverSuccessError as error:
 {on_error}
 session.close()
+release_resources()
 """
 
 
