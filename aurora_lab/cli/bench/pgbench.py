@@ -50,11 +50,12 @@ def run_pgbench(conninfo: str, options: str) -> str:
 
 def measure_tps(conninfo: str, options: str) -> float:
     """Run pgbench, and return its transactions per second."""
-    output = run_pgbench(conninfo, options)
-    match = re.search(r"tps = ([\d.]+) \(without", output)
-    if match is None:
-        raise RuntimeError(f"pgbench's output has no tps line: {output.strip()}")
-    return float(match[1])
+    # `-T` includes the logins, which can take a whole slice on a busy machine.
+    for attempt in (options, f"{options} -T 10"):
+        output = run_pgbench(conninfo, attempt)
+        if match := re.search(r"tps = ([\d.]+) \(without", output):
+            return float(match[1])
+    raise RuntimeError(f"pgbench's output has no tps line: {output.strip()}")
 
 
 def measure_router(bench: BenchRegion) -> Iterator[ResultRow]:
