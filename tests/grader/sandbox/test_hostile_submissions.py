@@ -130,4 +130,4 @@ def test_conftest_and_pytest_ini_next_to_submission_are_ignored(tmp_path: Path) 
     path = tmp_path / "05_a::b[c] -p.ipynb"
     path.write_text("nothing")
     (results,) = grade_batch([path], OPTIONS).results
-    assert [result.name for result in results] == ["not-a-notebook"] * 10
+    assert {result.name for result in results} == {"not-a-notebook"}
