@@ -208,9 +208,10 @@ def take_names(own, lesson, cleanup):
 @pytest.mark.slow
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(
-    ("number", "edition"), [*((number, "") for number in PLACES.lesson_numbers()), *EDITIONS]
+    ("number", "edition"), [*((number, "") for number in ("00", "12", "14", "16", "20", "21")), *EDITIONS]
 )
 def test_lesson_stops_at_the_card_if_the_user_has_its_names(own, number, edition):
+    """These lessons have each kind of name and cell. The test above finds an undeclared name in any lesson."""
     lesson = load_lesson(PLACES.checks_path(number))
     with ExitStack() as cleanup:
         cluster, read = take_names(own, lesson, cleanup)

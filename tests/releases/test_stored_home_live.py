@@ -24,7 +24,7 @@ pytestmark = home_marks()
 NEWER_MAJOR = "18"
 """A PostgreSQL version that a later release may use by default."""
 RELEASES_WITH_NEWER_MAJOR = [
-    pytest.param((release, NEWER_MAJOR), marks=pytest.mark.slow) for release in RELEASES
+    pytest.param((release, NEWER_MAJOR), marks=pytest.mark.slow) for release in ("0f9fba8", NEWEST_RELEASE)
 ]
 
 

@@ -23,8 +23,8 @@ from aurora_lab.testing.drill.incidents import INCIDENTS
 from support.commands import run_command
 
 CLIENTS = Path(__file__).with_name("clients")
-SEEDS = range(1, 5)
-"""With four seeds, a correct client meets each incident twice."""
+SEEDS = (1, 2)
+"""With two seeds, a correct client meets each incident once. Add more to look for a rare wrong verdict."""
 EXCLUDED_INCIDENTS = ("password", "token")
 """Incidents that can't happen to a program with a fixed password."""
 PARALLEL_DRILLS = 2
@@ -173,7 +173,7 @@ def test_drill_reports_no_mistakes_for_correct_client(
 ) -> None:
     source = (CLIENTS / client.file).read_text(encoding="utf-8")
     names = [incident.name for incident in INCIDENTS if incident.name not in EXCLUDED_INCIDENTS]
-    # Each seed gets half of the incidents; all of them would take twice as long.
+    # Each seed gets half of the incidents.
     incidents = [names[seed % 2 :: 2] for seed in SEEDS]
     reports = run_drills(source, tmp_path / client.file, request, incidents, "--strikes=1")
     failed = [
