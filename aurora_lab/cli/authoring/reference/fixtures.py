@@ -3,27 +3,19 @@
 from __future__ import annotations
 
 import inspect
-import tomllib
 from collections.abc import Iterator
-from pathlib import Path
 
-from aurora_lab.cli.authoring.reference.markdown import (
-    format_docstring,
-    format_list,
-    format_names,
-    format_prose,
-)
+from aurora_lab.cli.authoring.reference.markdown import format_docstring, format_names
 from aurora_lab.cli.authoring.reference.members import render_members
 from aurora_lab.testing import fixtures
-
-PROJECT_FILE = Path(__file__).resolve().parents[4] / "pyproject.toml"
 
 
 def render() -> Iterator[str]:
     yield "# pytest fixtures"
     yield (
         "To install the fixtures and write a first test, see [pytest-aurora](../applications/pytest-aurora.md). "
-        "Their command-line options are listed under [Commands](commands.md#options-for-the-fixtures)."
+        "Their command-line options are listed under [Commands](commands.md#options-for-the-fixtures). "
+        "They add no markers."
     )
     yield "## Fixtures"
     for name in fixtures.FIXTURE_ENGINES:
@@ -42,8 +34,3 @@ def render() -> Iterator[str]:
         "In pytest's arguments, a placeholder such as `{aurora.url}` or `{aurora_mysql.port}` is replaced before "
         f"tests are collected. These names can follow the dot: {format_names(fixtures.PLACEHOLDER_ATTRIBUTES)}."
     )
-    yield "## Markers"
-    yield "The plugins add no markers to your project. These are for [our own tests](../contributing/tests.md):"
-    settings = tomllib.loads(PROJECT_FILE.read_text(encoding="utf-8"))["tool"]["pytest"]["ini_options"]
-    markers = (marker.partition(": ") for marker in settings["markers"])
-    yield format_list(f"`{name}`: {format_prose(text)}." for name, _, text in markers)

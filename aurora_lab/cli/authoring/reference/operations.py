@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
 from aurora_lab.cli.authoring.reference.markdown import format_list
@@ -22,9 +23,10 @@ def render() -> Iterator[str]:
     for kind in KINDS.values():
         if kind.refused:
             yield f"## Refused: {kind.title}"
-            yield format_list(
-                f"{OPERATIONS[name]}: {refusal.reason}" for name, refusal in kind.refused.items()
-            )
+            by_reason = defaultdict(list)
+            for name, refusal in kind.refused.items():
+                by_reason[refusal.reason].append(OPERATIONS[name])
+            yield format_list(f"{'; '.join(names)}: {reason}" for reason, names in by_reason.items())
 
 
 def _format_cell(kind: DatabaseKind, operation: str) -> str:
