@@ -65,6 +65,17 @@ def test_secondary_has_the_primarys_database_and_only_readers(regions: Regions) 
     far.wait_for_event("far", "DB cluster created.", "db-cluster")
 
 
+def test_neither_member_can_be_stopped_upgraded_or_deleted(regions: Regions) -> None:
+    requests = {
+        "StopDBCluster": {},
+        "ModifyDBCluster": {"EngineVersion": "18", "AllowMajorVersionUpgrade": True},
+        "DeleteDBCluster": {"SkipFinalSnapshot": True},
+    }
+    for region, name in zip(regions, ("shop", "far"), strict=True):
+        for operation, params in requests.items():
+            assert "global" in region.rds.expect_error(operation, DBClusterIdentifier=name, **params)[1]
+
+
 @pytest.mark.essential
 def test_switchover_swaps_the_roles_and_can_be_reversed(regions: Regions) -> None:
     home, far = regions
