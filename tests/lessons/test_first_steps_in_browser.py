@@ -150,6 +150,6 @@ def test_home_page_links_to_due_questions_and_next_exercise() -> None:
         expect(page.locator(".jp-OutputArea-output", has_text="Next review:").first).to_be_visible()
         page.get_by_role("tab", name="Home.md").click()
         expect(home).to_contain_text("1 question is due")
-        home.get_by_role("link", name="05.3").click()
+        home.get_by_role("link", name="Create a table and insert rows").click()
         cell_after_last_check = find_code_cell(page, 'lab.check("05.2")').locator("+ .jp-Cell")
         expect(cell_after_last_check).to_be_in_viewport()

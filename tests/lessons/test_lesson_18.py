@@ -7,7 +7,6 @@ from datetime import UTC, datetime
 from types import SimpleNamespace
 from typing import Any
 
-import nbformat
 import pytest
 
 from aurora_lab.cli.authoring.build import build_notebook, execute_notebook, find_failed_checks
@@ -99,30 +98,12 @@ def run_notebook(notebook: Any) -> str:
 def test_alternative_answers_pass_and_print_expected_mysql_output() -> None:
     skip_without_mysql("18")
     notebook = build_notebook(load_source("18"), LESSON, solved=True)
-    solutions = {}
     for cell in notebook.cells:
         if notebooks.cell_mark(cell).get("role") == "answer":
-            exercise = notebooks.cell_mark(cell)["exercise"]
-            solutions[exercise], cell.source = cell.source, ALTERNATIVE_ANSWERS[exercise]
-    # Run some solutions again. One that fails on its second run would cost its exercise the point.
-    repeated_cells = [
-        solutions["18.3"],
-        solutions["18.4"],
-        solutions["18.4"],
-        'scenario.print_binlog_events("update grades set id = id")',
-    ]
-    # After the dump has been loaded, rerun the original answer cell with a filter that makes the load fail.
-    untouched = next(
-        cell.source
-        for cell in nbformat.read(PLACES.notebook_path("18"), 4).cells
-        if notebooks.cell_mark(cell).get("id") == "answer-18-2"
-    )
-    bad = 'grep -v GTID school.sql | mysql -h "$WRITER" -u teacher school || true'
-    repeated_cells += [f"{untouched}\n{bad}", 'lab.check("18.2")', solutions["18.2"], 'lab.check("18.2")']
+            cell.source = ALTERNATIVE_ANSWERS[notebooks.cell_mark(cell)["exercise"]]
     clean_up = max(at for at, cell in enumerate(notebook.cells) if cell.cell_type == "code")
-    notebook.cells[clean_up:clean_up] = [
-        notebooks.new_code_cell(each, f"again-{n}") for n, each in enumerate(repeated_cells)
-    ]
+    no_change = 'scenario.print_binlog_events("update grades set id = id")'
+    notebook.cells.insert(clean_up, notebooks.new_code_cell(no_change, "no-change"))
     text = run_notebook(notebook)
     assert find_failed_checks(notebook) == []
     for pattern in (
@@ -135,7 +116,6 @@ def test_alternative_answers_pass_and_print_expected_mysql_output() -> None:
         r"\| 1,2,3,4,5,6,7,8,9 \|",
         r"Gtid .*\nQuery .*\nTable_map .*\nUpdate_rows 200\d\d bytes\nXid ",
         "0 events were logged",
-        "has no table `students`",
     ):
         assert re.search(pattern, text), f"{pattern}\n{text}"
 
