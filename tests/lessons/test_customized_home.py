@@ -56,9 +56,8 @@ def test_solved_lesson_passes_in_users_own_jupyter(home: CustomizedHome, solved:
 def test_grade_command_gives_solved_lesson_full_points(
     home: CustomizedHome, solved: Path, lesson: str
 ) -> None:
-    result = home.run(
-        "aurora-lab", "grade", solved.name, "--need", str(full_points(lesson)), "--report", "grades"
-    )
+    need = ("--count", "all", "--need", str(full_points(lesson)))
+    result = home.run("aurora-lab", "grade", solved.name, *need, "--report", "grades")
     assert result.returncode == 0, result.stdout + result.stderr
 
 
@@ -67,9 +66,7 @@ def test_points_command_gives_solved_lesson_full_points(
     home: CustomizedHome, solved: Path, lesson: str
 ) -> None:
     result = home.run("aurora-lab", "points", solved.name)
-    assert f"{full_points(lesson)} of {full_points(lesson)} points" in result.stdout, (
-        result.stdout + result.stderr
-    )
+    assert result.stdout.count(": 1 of 1 point") == full_points(lesson), result.stdout + result.stderr
 
 
 @pytest.mark.parametrize("lesson", ["01", "05"])
