@@ -103,7 +103,8 @@ def take_lesson(learner: Learner, choices: dict[str, Any]) -> None:
         learner.assert_passes(exercise)
     if learner.region.describe_cluster("museum")["DeletionProtection"]:
         learner.click("19.7", "modify?cluster=museum", {"Enable deletion protection": False})
-    for name in sorted(learner.view.instances("museum"), key=SECOND.__eq__):
+    # The lesson's given cell makes the last of these the writer.
+    for name in sorted(learner.view.instances("museum")):
         learner.click("19.7", f"delete?instance={name}", CONFIRMED)
     learner.click("19.7", "delete?cluster=museum", CONFIRMED)
     learner.assert_passes("19.7")
