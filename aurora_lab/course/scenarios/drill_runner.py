@@ -16,6 +16,7 @@ from typing import Any
 
 import psycopg
 
+from aurora_lab.common.environment import notebook_variables
 from aurora_lab.common.timeouts import wait_or_raise
 from aurora_lab.course.display.output import overwrite_line, print_line
 from aurora_lab.course.scenarios.drill_timeline import Write, plot_timeline
@@ -153,7 +154,8 @@ def run_cell_drill(
     with ExitStack() as stack:
         relay = stack.enter_context(open_relay(cluster)) if seeds else None
         program_view = RelayedCluster(cluster, relay) if relay else cluster
-        variables = build_program_environment(program_view, os.environ)
+        # Unlike a user's own program, a lesson's must not read their dotfiles.
+        variables = build_program_environment(program_view, os.environ) | notebook_variables(os.environ)
         resolver = stack.enter_context(
             resolvable_endpoints(program_view.endpoint_addresses(), variables, program_view.router_address)
         )
