@@ -148,9 +148,11 @@ def find_scratch_cell(page: Page, exercise: str) -> Locator:
 
 def show_optional_sections(page: Page) -> None:
     """Unfold them all. The viewport must have room for the whole lesson."""
-    expect(
-        page.locator(".jp-MarkdownOutput").last.get_by_role("button", name="See your progress")
-    ).to_be_attached()
+    # JupyterLab adds cells only while the browser is idle, so each gets its own timeout.
+    cells = page.locator(".jp-Notebook .jp-Cell")
+    last_button = page.locator(".jp-MarkdownOutput").last.get_by_role("button", name="See your progress")
+    while not last_button.count():
+        expect(cells.nth(cells.count()).or_(last_button).first).to_be_attached()
     folded = page.get_by_role("button", name="Show this section")
     while count := folded.count():
         folded.first.click()
