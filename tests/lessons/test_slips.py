@@ -41,7 +41,7 @@ SECOND_RUN_MISTAKES = {
     "08.6": {"twice"},
 }
 """Known wrong answers whose explanation is also accurate when the correct answer has been run twice."""
-OPTIONAL_VARIABLES = {"01.8", "02.3", "06.9", "11.3", "12.6", "14.6", "14.7"}
+OPTIONAL_VARIABLES = {"01.8", "02.3", "05.10", "06.9", "11.3", "12.6", "14.6", "14.7", "19.7"}
 """Exercises that are decided by the region's state. Their variables only refine the card, or tell editions apart."""
 
 
