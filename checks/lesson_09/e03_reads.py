@@ -60,8 +60,8 @@ def _other_index_code(columns: str) -> str:
         ),
         "measured-too-late": Wrong(
             _CREATE_ADDRESS_INDEX + _MEASURE_AFTER + _MEASURE_BEFORE + _PRICE_SAVING,
-            "Without the index, the query reads hundreds of pages. Store `.reads` in `before`, and create the "
-            "index after that.",
+            "Without the index, the query reads hundreds of pages. `before` has to be measured while "
+            "`parcel_address` doesn't exist.",
         ),
         "more-than-there-is": Wrong(
             "before = 50_000\n" + _CREATE_ADDRESS_INDEX + _MEASURE_AFTER + _PRICE_SAVING,

@@ -39,6 +39,7 @@ EXERCISE_FORMAT_MISTAKES = {
 """Mistakes that are specific to one exercise, and are also about a value's format."""
 SECOND_RUN_MISTAKES = {
     "08.6": {"twice"},
+    "09.3": {"measured-too-late"},
 }
 """Known wrong answers whose explanation is also accurate when the correct answer has been run twice."""
 OPTIONAL_VARIABLES = {"01.8", "02.3", "05.10", "06.9", "11.3", "12.6", "14.6", "14.7", "19.7"}
