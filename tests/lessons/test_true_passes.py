@@ -56,7 +56,7 @@ def test_setup_removes_the_rds_instances_of_an_earlier_one():
         kernel.answer("02.1", 'standby = describe_instance("rds-shop")["SecondaryAvailabilityZone"]')
         kernel.check("02.1")
         assert not ProgressLog(kernel.region.home).solved_exercises()
-        assert "`rds-copy` and the instance `rds-shop`" in kernel.run('lab.set_up("02.1")').text
+        assert "`rds-copy` and `rds-shop`" in kernel.run('lab.set_up("02.1")').text
         kernel.run('lab.set_up("02.1", delete_clusters=True)')
         assert not kernel.answer("02.1").error
         kernel.check("02.1")
