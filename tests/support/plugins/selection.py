@@ -15,7 +15,7 @@ from support.plugins.git_changes import changed_files
 from support.plugins.proximity import distance, slow_options, subject_of
 
 CI_BUDGET_SECONDS = 6 * 60 * 4
-"""Six minutes of four workers, which keeps CI within an hour on two slow processors."""
+"""Six minutes of four workers, so that a large change adds little to CI's time."""
 
 NOT_DEFAULT = "tests marked slow or extended"
 OVER_BUDGET = "slow tests of changed code that exceed CI's time budget"
