@@ -31,6 +31,11 @@ def test_rate_leaves_out_the_time_to_connect(install_pgbench):
     assert pgbench.measure_tps("host=a", "-S") == 1204.25
 
 
+def test_slice_that_logins_used_up_is_repeated_with_more_time(install_pgbench):
+    install_pgbench('case "$*" in *"-T 10 "*) echo "tps = 7.5 (without initial connection time)";; esac')
+    assert pgbench.measure_tps("host=a", "-S -T 1") == 7.5
+
+
 @pytest.mark.parametrize(
     ("script", "message"),
     [
