@@ -14,6 +14,7 @@ from click.testing import CliRunner
 
 from aurora_lab.cli.main import main
 from aurora_lab.course.places import find_places
+from support.commands import run_command
 from support.waiting import eventually
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
@@ -91,9 +92,10 @@ def test_scheduler_without_workers_prints_hint_and_times_out(
     assert "no workers for 0.01 minutes" in error
 
 
-def test_unreachable_scheduler_prints_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("aurora_lab.grader.distributed.CONNECT_TIMEOUT_SECONDS", 1)
+def test_unreachable_scheduler_prints_error(tmp_path: Path) -> None:
+    """The command gets its own process, because a Dask client that can't connect leaves its thread behind."""
     shutil.copy(find_places().notebook_path("00"), tmp_path)
-    result = CliRunner().invoke(main, ["grade", str(tmp_path), "--on", "tcp://127.0.0.1:9"])
-    assert result.exit_code == 1
-    assert "Can't connect to a Dask scheduler at tcp://127.0.0.1:9" in result.output
+    command = [sys.executable, "-m", "aurora_lab.cli", "grade", tmp_path, "--on", "tcp://127.0.0.1:9"]
+    result = run_command(command, timeout=300)
+    assert result.returncode == 1
+    assert "Can't connect to a Dask scheduler at tcp://127.0.0.1:9" in result.stderr
