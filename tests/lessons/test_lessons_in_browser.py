@@ -84,10 +84,11 @@ def test_corrected_answers_pass_and_earn_their_points(lesson):
             elif cell.role == "answer":
                 following = cells[index + 1 : cells.index(checks[cell.exercise]) + 1]
                 for source, text in list_attempts(cell, exercises[cell.exercise]):
-                    assert text in "\n".join([learner.run(cell, source), *map(learner.run, following)])
+                    output = learner.run(cell, source)
                     if cell.exercise == "04.2":
                         live_map = learner.page.locator(".aurora-lab-map-picture:visible").last
                         expect(live_map).to_contain_text("write quorum (4 of 6) lost")
+                    assert text in "\n".join([output, *map(learner.run, following)])
                 output = learner.run(cell, strip_solution_markers(cell.source))
                 assert learner.locate(cell).locator("[data-mime-type*=error]").count() == 0, output
                 *_, card = map(learner.run, following)
