@@ -1,7 +1,7 @@
 // Adds links, buttons and labels to the lessons and the home page. page_plugins.js loads this module.
 // It only changes what JupyterLab shows. The files stay plain notebooks, and each button stands for code that one can type.
 
-import { LessonFlow, cardText, hasFailed, isCheck, isMarkdown, isRunning, markOf, sourceOf } from "./lesson_flow.js";
+import { LessonFlow, cardNode, cardText, hasFailed, isCheck, isMarkdown, isRunning, markOf, sourceOf } from "./lesson_flow.js";
 
 const HOME_PAGE = "Home.md";
 const TERMINAL_MENU = "File > New > Terminal";
@@ -299,7 +299,7 @@ class LessonPage {
     const label = hasFailed(cell) && answer?.model.executionCount ? "Rerun only the check" : "Check now";
     if (row.firstElementChild.textContent !== label) row.firstElementChild.textContent = label;
     // The stored card is worded for editors in which a check is run by hand.
-    const card = cardText(cell).startsWith("○") && cell.node.querySelector(".jp-OutputArea-output.jp-RenderedHTML > div");
+    const card = cardText(cell).startsWith("○") && cardNode(cell);
     if (card?.childElementCount > 1) card.lastElementChild.remove();
   }
 
@@ -315,7 +315,7 @@ class LessonPage {
 
   // A check looks at the region, but points come from the notebook. Only the page knows what is in an unsaved cell.
   #showMissingPoint(check, answer, cells) {
-    const card = check.node.querySelector(".jp-OutputArea-output.jp-RenderedHTML > div");
+    const card = cardNode(check);
     const { exercise } = markOf(check);
     if (!card || !answer) return;
     const actions = this.#actionsByExercise.get(exercise) ?? [];
@@ -496,9 +496,8 @@ const hasPassed = (check) => cardText(check).startsWith("✓");
 // The kernel puts an error's cause below its cell, too, because other editors don't run the check by themselves.
 function hideRepeatedAdvice(answer, check) {
   const textOf = (output) => output?.textContent.replace(/^• /, "");
-  const selector = ".jp-OutputArea-output.jp-RenderedHTML";
-  const card = hasFailed(check) ? textOf(check.node.querySelector(selector)) : undefined;
-  for (const output of answer?.node.querySelectorAll(selector) ?? []) {
+  const card = hasFailed(check) ? textOf(cardNode(check)) : undefined;
+  for (const output of answer?.node.querySelectorAll(".jp-OutputArea-output.jp-RenderedHTML") ?? []) {
     const isRepeated = output.textContent.startsWith("• ") && Boolean(card?.includes(textOf(output)));
     output.classList.toggle("aurora-lab-repeated", isRepeated);
   }

@@ -16,6 +16,7 @@ const MINUTES_BY_ROLE = { prediction: 0.5, answer: 4.5 };
 
 const TICK_MILLISECONDS = 100;
 const STABLE_TICKS = 15;
+const CARD_TITLE = /^\S \d+\.\d+ .*: /;
 // Room for the code's last lines above an output, and for the next cell's first lines below a result.
 const CONTEXT_PIXELS = 56;
 
@@ -23,11 +24,17 @@ export const markOf = (cell) => cell.model.getMetadata("aurora_lab") ?? {};
 export const sourceOf = (cell) => cell.model.sharedModel.getSource();
 export const isMarkdown = (cell) => cell.model.type === "markdown";
 export const isCheck = (cell) => markOf(cell).role === "check";
-export const cardText = ({ model: { outputs } }) => (outputs?.length ? String(outputs.get(0).data["text/plain"]) : "");
+const outputsOf = ({ model: { outputs } }) =>
+  Array.from({ length: outputs?.length ?? 0 }, (_, index) => outputs.get(index));
+const textOf = (output) => String(output?.data["text/plain"] ?? "");
+// A notice may come before a check's card, such as that the lesson has taken over a cluster.
+const cardIndex = (check) => Math.max(0, outputsOf(check).findIndex((output) => CARD_TITLE.test(textOf(output))));
+export const cardText = (check) => textOf(outputsOf(check)[cardIndex(check)]);
+export const cardNode = (check) =>
+  check.node.querySelectorAll(".jp-OutputArea-child")[cardIndex(check)]?.querySelector(".jp-RenderedHTML > div");
 export const isRunning = (cell) => cell.model?.executionState === "running";
 export const hasFailed = (check) => cardText(check).startsWith("✗");
-const hasError = ({ model: { outputs } }) =>
-  Array.from({ length: outputs.length }, (_, index) => outputs.get(index).type).includes("error");
+const hasError = (cell) => outputsOf(cell).some(({ type }) => type === "error");
 // Predictions run on a click and checks run after the answer, so hide their code unless the learner has added to it.
 const hidesCode = (cell) =>
   cell.model.type === "code" &&
