@@ -73,7 +73,7 @@ def pytest_cmdline_main(config: pytest.Config) -> None:
         options.timeout = DEFAULT_TIMEOUT_SECONDS
     if options.numprocesses is None and not hasattr(config, "workerinput"):
         options.numprocesses = "auto"
-        options.loadscopereorder = False
+    options.loadscopereorder = False
 
 
 @pytest.hookimpl(wrapper=True)
