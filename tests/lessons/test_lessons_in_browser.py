@@ -12,8 +12,9 @@ from aurora_lab.course.formats.lesson_source import strip_solution, strip_soluti
 from aurora_lab.course.places import find_places
 from support.console.page import ConsolePage
 from support.course.browser_learner import open_as_learner
+from support.course.lesson_sources import GRADING_TEST_TIMEOUT_SECONDS
 
-pytestmark = [pytest.mark.slow, pytest.mark.browser, pytest.mark.timeout(2400)]
+pytestmark = [pytest.mark.slow, pytest.mark.browser, pytest.mark.timeout(GRADING_TEST_TIMEOUT_SECONDS)]
 
 SLIPS = {
     "04.1": [('"az", "us-west-2c"', '"storage-node", "c1"', "an AZ has two")],

@@ -10,6 +10,7 @@ import pytest
 
 from support import ROOT
 from support.commands import run_command
+from support.course.lesson_sources import GRADING_TEST_TIMEOUT_SECONDS
 from support.live.debian_image import ensure_base_image
 
 IMAGE = "aurora-lab/workshop-of-tests"
@@ -28,7 +29,7 @@ for major in 17 18; do
 done
 """
 
-pytestmark = [pytest.mark.containers, pytest.mark.timeout(2400)]
+pytestmark = [pytest.mark.containers, pytest.mark.timeout(GRADING_TEST_TIMEOUT_SECONDS)]
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -54,7 +55,9 @@ def image(container_skip_reason: str | None) -> Iterator[None]:
 def run_offline(script: str) -> str:
     """Run a script in the image without a network, and return its output."""
     options = ["--rm", "--network", "none", "--volume", f"{ROOT / 'solutions'}:/solutions:ro"]
-    result = run_command(["docker", "run", *options, IMAGE, "bash", "-ec", script], timeout=1500)
+    # The limit is inside, because killing `docker run` would leave the container running.
+    command = ["timeout", str(GRADING_TEST_TIMEOUT_SECONDS), "bash", "-ec", script]
+    result = run_command(["docker", "run", *options, IMAGE, *command], timeout=None)
     assert result.returncode == 0, result.stdout + result.stderr
     return result.stdout
 

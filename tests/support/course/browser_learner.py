@@ -13,6 +13,7 @@ from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.lesson_source import SourceCell, is_optional_heading, read_source
 from aurora_lab.course.places import find_places
 from support.course.browser import open_browser_page, require_chromium, run_cell, serve_lesson
+from support.course.lesson_sources import GRADING_TEST_TIMEOUT_SECONDS
 
 CELL_TIMEOUT_MS = 600_000
 TALL_WINDOW = {"width": 1500, "height": 30_000}
@@ -85,7 +86,7 @@ class BrowserLearner:
         self.page.get_by_role("button", name="Points", exact=True).click()
         panel = self.page.locator(".aurora-lab-points")
         total = re.compile(r"would get (\d+) of")
-        expect(panel).to_contain_text(total, timeout=CELL_TIMEOUT_MS)
+        expect(panel).to_contain_text(total, timeout=1000 * GRADING_TEST_TIMEOUT_SECONDS)
         print(text := panel.inner_text())
         return int(total.findall(text)[0])
 

@@ -26,4 +26,5 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         params = item.callspec.params if hasattr(item, "callspec") else {}
         lesson = str(params.get("lesson") or params.get("exercise")).partition(".")[0]
         if lesson in terraform_lessons() and item.get_closest_marker("slow"):
-            item.add_marker(pytest.mark.timeout(TIMEOUT_SECONDS), append=False)
+            limits = [mark.args[0] for mark in item.iter_markers("timeout")]
+            item.add_marker(pytest.mark.timeout(max([TIMEOUT_SECONDS, *limits])), append=False)
