@@ -14,7 +14,7 @@ from aurora_lab.cli.learning.jupyter import reserve_port
 from aurora_lab.common.home import Home
 from aurora_lab.emulator.client import client
 from support.commands import run_command
-from support.course.browser import open_browser_page, require_chromium, serve
+from support.course.browser import expect_output, open_browser_page, require_chromium, run_cell, serve
 from support.course.lesson_page import LessonPage, read_missing_plugins_notice
 from support.releases.commits import NEWEST_RELEASE
 from support.releases.release_homes import install_release
@@ -23,6 +23,7 @@ from support.waiting import eventually
 pytestmark = [pytest.mark.browser, pytest.mark.timeout(1800)]
 
 NOTEBOOK = "00_start_here.ipynb"
+HAND_OVER = 'from aurora_lab import lab; lab.hand_over("00", "first")'
 FIXED_SCRIPT_ADDRESS = "ca812e08"
 """A browser that has seen this release keeps a script without a cell executor for a year."""
 
@@ -48,7 +49,7 @@ def test_lesson_begun_with_a_release_is_finished_after_the_update(release: str, 
             ):
                 LessonPage(page, solution, notebook).solve("00.1", "00.3", runs_checks=True)
                 page.keyboard.press("Control+S")
-                eventually(lambda: notebook.read_text().count("✓ 00.3"), "the notebook is saved")
+                eventually(lambda: "○ 00.3" not in notebook.read_text(), "the notebook is saved")
 
             # The steps of docs/learners/updating.md.
             path = old.environment["PATH"].replace(
@@ -66,6 +67,11 @@ def test_lesson_begun_with_a_release_is_finished_after_the_update(release: str, 
                 assert read_missing_plugins_notice(page) == "none"
                 # The saved layout has the file browser in this place.
                 expect(page.locator("#aurora-lab-side-map .al-box.al-writer")).to_be_visible()
+                if release == FIXED_SCRIPT_ADDRESS:  # It also has no record of who made a cluster.
+                    lesson.expect_card("answer-00-4", HAND_OVER, runs_check=True)
+                    page.get_by_role("button", name="Click to add a cell.").click()
+                    run_cell(page, added := page.locator(".jp-Notebook .jp-Cell").last, HAND_OVER)
+                    expect_output(added, "now has the cluster first")
                 lesson.solve("00.4", "00.6")
                 expect(page.locator("#aurora-lab-side-map .al-box")).to_have_count(0)
             passed = re.findall(r"(?m)^(00\.\d) passed", (home.folder / "progress.txt").read_text())
