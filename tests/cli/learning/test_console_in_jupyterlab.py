@@ -78,7 +78,7 @@ def test_console_opens_beside_lesson_and_its_calls_go_into_answer_cell(lesson_pa
     run_cell(page, added, 'lab.console("map")')
     expect(console.locator("path.al-writer[data-to=library-1]")).to_have_count(1)
     run_cell(page, added, 'rds.failover_db_cluster(DBClusterIdentifier="library");')
-    expect(console.locator("path.al-writer[data-to=library-2]")).to_have_count(1)
+    expect(console.locator("path.al-writer[data-to=library-2]:visible")).to_have_count(1)
 
     expect(console.locator("html")).to_have_attribute("data-theme", "light")
     page.get_by_role("menuitem", name="Settings").click()
