@@ -285,7 +285,7 @@ def grade_submissions(
         def on_retry(paths: Sequence[Path]) -> None:
             names = ", ".join(to_grade[path].file.name for path in paths)
             notify(
-                f"These notebooks timed out and will be retried one at a time with longer timeouts: {names}."
+                f"These notebooks may need more time, and will be retried one at a time with longer timeouts: {names}."
             )
 
         grade_notebooks(list(to_grade), options, jobs, on_graded, on_retry)
