@@ -1,11 +1,11 @@
 """Updates Aurora's built-in roles, functions and views in a volume that an older release created.
 
-A comment on the administrator's database, which snapshots keep, records their version. If it is current, only one
-query runs. The learner's objects are preserved. A function whose parameters or result have changed can't be replaced,
+A comment on the administrator's database, which snapshots keep, records their version. If it is current, they are
+left alone. The learner's objects are preserved. A function whose parameters or result have changed can't be replaced,
 so a learner's view that uses it keeps the old function under another name.
 
-The same query detects a change of the ICU version, which may sort text differently. An index in the old order
-would miss rows, and PostgreSQL only warns. So such indexes are rebuilt before the new version is recorded.
+The query for that comment also detects a change of the ICU version, which may sort text differently. An index in
+the old order would miss rows, and PostgreSQL only warns. So it is rebuilt before the new version is recorded.
 """
 
 from __future__ import annotations
@@ -21,6 +21,7 @@ from aurora_lab.emulator.dataplane.template import (
     system_objects_version,
 )
 from aurora_lab.emulator.dataplane.types import ClusterError
+from aurora_lab.emulator.runtime import rdsutils
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
 SAME_ICU_SQL = """
@@ -64,6 +65,18 @@ _INSTALLED_VERSION_SQL = f"""
     SELECT shobj_description(oid, 'pg_database'), to_regproc('pg_catalog.aurora_version') IS NOT NULL, ({SAME_ICU_SQL})
     FROM pg_database WHERE datname = current_database() AND NOT pg_is_in_recovery()
 """
+_MASTER_REPLICATION_SQL = """
+    UPDATE pg_authid SET rolreplication = NOT rolreplication
+    WHERE rolreplication <> %s AND current_setting('server_version_num')::int >= 160000 AND oid IN (
+        SELECT member FROM pg_auth_members
+        WHERE roleid = to_regrole('rds_superuser') AND grantor = to_regrole(current_user)
+    )
+"""
+"""Sets the master user's REPLICATION attribute, which stands in for `rds_replication` on a server without `rdsutils`.
+
+`pg_hba.conf` still refuses physical replication. In PostgreSQL 15, the attribute would stop the user from changing
+their own password.
+"""
 _OTHER_DATABASES_SQL = """
     SELECT datname FROM pg_database
     WHERE datname <> current_database() AND datconnlimit <> -2 AND (datallowconn OR datname = 'template0')
@@ -106,8 +119,9 @@ def update_system_objects(servers: PostgreSqlServers, writer: str) -> None:
         if not rows:
             return
         installed_version, has_functions, same_icu = rows[0]
-        has_icu = servers.template.metadata().has_icu
-        icu_changed = has_icu if same_icu is None else not same_icu
+        metadata = servers.template.metadata()
+        servers.sessions.query(writer, _MASTER_REPLICATION_SQL, rdsutils.NAME not in metadata.preload)
+        icu_changed = metadata.has_icu if same_icu is None else not same_icu
         if (
             installed_version == system_objects_version()
             and (has_functions or not is_aurora)

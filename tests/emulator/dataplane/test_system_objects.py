@@ -18,7 +18,7 @@ from support.fakes.dataplane import fake_postgresql_servers
 @pytest.fixture
 def servers(tmp_path: Path) -> Any:
     created = fake_postgresql_servers(tmp_path)
-    created.sessions.expect("ROLE", "SET LOCAL", "FUNCTION", "DATABASE", "REINDEX", "collation")
+    created.sessions.expect("ROLE", "pg_authid", "SET LOCAL", "FUNCTION", "DATABASE", "REINDEX", "collation")
     created.sessions.answers = {
         "datname <> current_database()": [("shop",)],
         "regprocedure": [],

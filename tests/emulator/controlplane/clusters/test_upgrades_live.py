@@ -8,6 +8,7 @@ import pytest
 
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.store import Store
+from aurora_lab.emulator.runtime import rdsutils
 from aurora_lab.emulator.runtime.versions import OFFERED_VERSIONS
 from support import marks
 from support.live.region import (
@@ -111,6 +112,9 @@ def test_unlisted_major_version_fails_over_is_restored_and_upgrades(
     settings = "SELECT split_part(current_setting('server_version'), ' ', 1), current_setting('work_mem')"
     assert region.query(host, settings) == [(server, "8MB")]
     assert region.query(host, "SELECT count(*) FROM aurora_replica_status()") == [(2,)]
+    # These versions have no rdsutils, like every version on macOS, where lesson 16 still needs replication slots.
+    may_replicate = "SELECT rolreplication FROM pg_roles WHERE rolname = current_user"
+    assert region.query(host, may_replicate) == [(requested == "16",)]
     checker, writer = WriteChecker(region, host), region.writer_id(name)
     region.query(host, "CREATE TABLE kept AS SELECT generate_series(1, 100) AS n")
     with checker.writing():
@@ -132,6 +136,7 @@ def test_unlisted_major_version_fails_over_is_restored_and_upgrades(
     assert checker.find_violations() == []
     assert region.query(host, settings)[0][0] == region.describe_cluster(name)["EngineVersion"]
     assert region.query(host, "SELECT count(*), aurora_version() LIKE '17.%' FROM kept") == [(100, True)]
+    assert region.query(host, may_replicate) == [(rdsutils.find_compiled_library(17) is None,)]
 
 
 @pytest.mark.slow
