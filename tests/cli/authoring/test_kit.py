@@ -228,7 +228,7 @@ def test_no_slide_is_cut_off_and_keys_turn_skip_and_reveal(tmp_path: Path) -> No
         page.locator("section:has(.optional)").first.evaluate("slide => slide.scrollIntoView()")
         for key in ("s", "ArrowRight", "a"):
             page.keyboard.press(key)
-        expect(page.get_by_text("single = meter.execute(SINGLE)")).to_be_in_viewport()
+        expect(page.locator("section:has(small:text-is('09.2')) details pre")).to_be_in_viewport()
         browser.close()
 
 
