@@ -156,7 +156,7 @@ def find_disk_space_problems(servers: ClusterServers, folder: Path) -> list[str]
 
 
 def list_logical_slots(servers: PostgreSqlServers, writer: str) -> list[str]:
-    """Return the subscribers' replication slots, which an upgrade keeps. Raise NotReachableError."""
+    """Return the subscribers' replication slots. Raise NotReachableError."""
     return [str(name) for (name,) in servers.sessions.query(writer, _LOGICAL_SLOTS_SQL)]
 
 

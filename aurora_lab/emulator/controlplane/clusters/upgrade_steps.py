@@ -62,6 +62,8 @@ PREPARE_STEP_KEY = "upgrade"
 """The key of the background step that creates the new version's data directory."""
 UPGRADE_RETRY_LIMIT_SECONDS = 30.0
 """How long a failing step is retried while the writer is still running."""
+FIRST_VERSION_THAT_KEEPS_SLOTS = 17
+"""`pg_upgrade` silently discards the logical replication slots of an older server (FACTS 16.16)."""
 
 UPGRADE_CLASSES = {"aurora-mysql": "aurora_lab.emulator.controlplane.clusters.mysql_upgrade:MySqlUpgrade"}
 """The subclasses of `EngineUpgrade` by engine, imported on first use."""
@@ -191,7 +193,12 @@ class EngineUpgrade:
                 {**cluster, "DBClusterParameterGroup": record["groups"]["cluster"]},
                 {**writer, "DBParameterGroups": groups, "_lab": private_after_boot},
             )
-            if parameters.get("wal_level") != "logical":
+            if int(major_version(record["from"])) < FIRST_VERSION_THAT_KEEPS_SLOTS:
+                blockers.append(
+                    f"there are logical replication slots ({', '.join(slots)}), which an upgrade from version "
+                    f"{record['from']} would lose: let their subscribers catch up, and drop them"
+                )
+            elif parameters.get("wal_level") != "logical":
                 blockers.append(
                     f"there are logical replication slots ({', '.join(slots)}): drop them, or specify a "
                     "DBClusterParameterGroupName of the new version that has rds.logical_replication set to 1"

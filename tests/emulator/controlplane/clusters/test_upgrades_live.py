@@ -140,6 +140,18 @@ def test_unlisted_major_version_fails_over_is_restored_and_upgrades(
 
 
 @pytest.mark.slow
+def test_upgrade_from_16_is_refused_if_it_would_lose_a_logical_slot(region: LocalRegion) -> None:
+    old, new = (region.create_parameter_group(major, rds__logical_replication="1") for major in (16, 17))
+    name = region.create_cluster(1, EngineVersion="16", DBClusterParameterGroupName=old)
+    host = region.describe_cluster(name)["Endpoint"]
+    region.query(host, "SELECT pg_create_logical_replication_slot('feed', 'pgoutput')")
+    start_upgrade(region, name, "17", AllowMajorVersionUpgrade=True, DBClusterParameterGroupName=new)
+    region.wait_available(name, UPGRADE_SECONDS)
+    assert region.query(host, "SELECT slot_name FROM pg_replication_slots WHERE datoid > 0") == [("feed",)]
+    assert any("slots (feed)" in message for message in region.event_messages(name))
+
+
+@pytest.mark.slow
 def test_failover_and_point_in_time_restore_work_after_major_upgrade(region: LocalRegion) -> None:
     """A major upgrade reinitializes the storage nodes and the backup."""
     name = region.create_cluster(2, EngineVersion="17")
