@@ -113,10 +113,11 @@ def test_cleanup_finishes_after_terminal_is_closed(tmp_path: Path) -> None:
     marker = tmp_path / "note"
     (tmp_path / "filelock.py").write_text(
         f"""
-import click, signal
-open({str(marker)!r}, "w").write("ready")
+import click, pathlib, select
 try:
-    signal.pause()
+    pathlib.Path({str(marker)!r}).write_text("ready")
+    while True:  # pause() would miss a signal that came just before it.
+        select.select([], [], [], 0.1)
 finally:
     click.echo("the last words")
     open({str(marker)!r}, "w").write("cleaned up")
