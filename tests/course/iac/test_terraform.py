@@ -16,6 +16,7 @@ from aurora_lab.course.iac.terraform_download import AWS_PROVIDER, OPENTOFU, Pac
 from aurora_lab.emulator.runtime import package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.downloads import NoBuildError
+from support.fakes.processes import write_script
 from support.fakes.script import patch_everywhere
 
 CONNECTED = {
@@ -23,13 +24,6 @@ CONNECTED = {
     "AWS_ENDPOINT_URL": "http://127.0.0.1:1",
     "PATH": "/usr/bin:/bin",
 }
-
-
-def write_program(file: Path, script: str) -> Path:
-    file.parent.mkdir(parents=True, exist_ok=True)
-    file.write_text(f"#!/bin/sh\n{script}\n")
-    file.chmod(0o755)
-    return file
 
 
 @pytest.fixture
@@ -40,7 +34,7 @@ def requested(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> list[Package]:
     def ensure_packages(wanted: Sequence[Package]) -> list[Path]:
         packages.extend(wanted)
         if OPENTOFU in wanted and not (tmp_path / OPENTOFU.name).exists():
-            write_program(tmp_path / OPENTOFU.name / "bin" / "tofu", "")
+            write_script(tmp_path / OPENTOFU.name / "bin" / "tofu", "")
         return [tmp_path / package.name for package in wanted]
 
     monkeypatch.setenv("PATH", str(tmp_path))
@@ -52,7 +46,7 @@ def requested(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> list[Package]:
 def test_own_program_is_used_and_only_the_provider_is_downloaded(
     requested: list[Package], tmp_path: Path
 ) -> None:
-    program = write_program(tmp_path / "terraform", "echo Terraform v1.9.2")
+    program = write_script(tmp_path / "terraform", "echo Terraform v1.9.2")
     assert ensure_terraform() == Terraform(
         program, "Terraform v1.9.2", tmp_path / AWS_PROVIDER.name / "plugins"
     )
@@ -71,7 +65,7 @@ def test_download_that_has_lost_its_program_is_reported(tmp_path: Path) -> None:
 def test_old_or_broken_program_is_replaced_by_opentofu(
     requested: list[Package], tmp_path: Path, script: str
 ) -> None:
-    write_program(tmp_path / "terraform", script)
+    write_script(tmp_path / "terraform", script)
     assert ensure_terraform().version == "OpenTofu v1.11.5"
     assert requested == [OPENTOFU, AWS_PROVIDER]
 
@@ -97,12 +91,12 @@ def test_without_pinned_builds_the_provider_comes_from_its_registry(
 
     def install(_packages: object, staging: Path, _target: Path) -> None:
         (staging / "tree").mkdir()
-        write_program(staging / "tree/bin/tofu", "echo OpenTofu v1.11.0")
+        write_script(staging / "tree/bin/tofu", "echo OpenTofu v1.11.0")
 
     patch_everywhere(monkeypatch, package_cache, install_conda_packages=install)
     downloaded = ensure_terraform(allow_registry=True)
     assert (downloaded.version, downloaded.mirror) == ("OpenTofu v1.11.0", None)
-    own = write_program(tmp_path / "tofu", "echo OpenTofu v1.10.0")
+    own = write_script(tmp_path / "tofu", "echo OpenTofu v1.10.0")
     assert ensure_terraform(allow_registry=True) == Terraform(own, "OpenTofu v1.10.0", None)
     with pytest.raises(RuntimeUnavailableError, match="only for Linux on x86-64"):
         ensure_terraform()
@@ -110,7 +104,7 @@ def test_without_pinned_builds_the_provider_comes_from_its_registry(
 
 
 def test_environment_drops_the_users_settings_and_offers_both_names(tmp_path: Path) -> None:
-    program = write_program(tmp_path / "my tools/tofu", 'echo OpenTofu v1.10.0 "$@"')
+    program = write_script(tmp_path / "my tools/tofu", 'echo OpenTofu v1.10.0 "$@"')
     settings = {"TF_CLI_ARGS": "-destroy", "TF_WORKSPACE": "prod", "TF_DATA_DIR": "/x", "AWS_PROFILE": "work"}
     settings |= {"AWS_ENDPOINT_URL_RDS": "https://rds.example.com", "OTEL_TRACES_EXPORTER": "otlp"}
     terraform = Terraform(program, "OpenTofu v1.10.0", tmp_path / "mirror")
@@ -130,7 +124,7 @@ def test_environment_drops_the_users_settings_and_offers_both_names(tmp_path: Pa
 
 
 def test_launcher_is_not_taken_for_the_users_program(tmp_path: Path) -> None:
-    program = write_program(tmp_path / "own/terraform", "echo Terraform v1.9.2")
+    program = write_script(tmp_path / "own/terraform", "echo Terraform v1.9.2")
     environment = Terraform(program, "", None).environment(
         tmp_path / "lab", CONNECTED | {"PATH": str(program.parent)}
     )

@@ -101,6 +101,18 @@ class LocalRegion:
         if wait:
             self.wait_available(cluster)
 
+    def add_mysql_instances(self, name: str, instances: int = 1) -> None:
+        """Create a cluster's instances, and wait until they are available."""
+        eventually(lambda: self.describe_cluster(name)["Status"] == "available", f"{name} has its volume")
+        for number in range(1, instances + 1):
+            self.rds.create_db_instance(
+                DBInstanceIdentifier=f"{name}-{number}",
+                DBClusterIdentifier=name,
+                Engine="aurora-mysql",
+                DBInstanceClass="db.r6g.large",
+            )
+        self.wait_available(name, 120)
+
     def describe_cluster(self, cluster: str) -> dict[str, Any]:
         description: dict[str, Any] = self.rds.describe_db_clusters(DBClusterIdentifier=cluster)[
             "DBClusters"

@@ -57,24 +57,12 @@ def query(
         return list(cursor.fetchall())
 
 
-def add_instances(region: LocalRegion, name: str, instances: int = 1) -> None:
-    eventually(lambda: region.describe_cluster(name)["Status"] == "available", f"{name} has its volume")
-    for number in range(1, instances + 1):
-        region.rds.create_db_instance(
-            DBInstanceIdentifier=f"{name}-{number}",
-            DBClusterIdentifier=name,
-            Engine="aurora-mysql",
-            DBInstanceClass="db.r6g.large",
-        )
-    region.wait_available(name, 120)
-
-
 def create_cluster(region: LocalRegion, version: str = VERSION_3, instances: int = 1) -> str:
     name, login = unique_name("up"), {"MasterUsername": MASTER_USERNAME, "MasterUserPassword": PASSWORD}
     region.rds.create_db_cluster(
         DBClusterIdentifier=name, Engine="aurora-mysql", EngineVersion=version, DatabaseName="shop", **login
     )
-    add_instances(region, name, instances)
+    region.add_mysql_instances(name, instances)
     query(region, name, *SCHEMA)
     return name
 
@@ -167,7 +155,7 @@ def test_upgrade_fails_prechecks_then_succeeds_and_both_versions_are_restorable(
         "after": (DEFAULT_VERSION, ROWS_AFTER),
         "before": (VERSION_3, ROWS_BEFORE),
     }.items():
-        add_instances(region, copy)
+        region.add_mysql_instances(copy)
         assert (wait_for_version(region, copy), query(region, copy, SELECT_SQL)) == expected
 
 

@@ -60,21 +60,8 @@ def create_mysql_cluster(region: LocalRegion, instances: int = 1, **params: Any)
         MasterUserPassword=PASSWORD,
         **params,
     )
-    add_instances(region, name, instances)
+    region.add_mysql_instances(name, instances)
     return name
-
-
-def add_instances(region: LocalRegion, name: str, instances: int = 1) -> None:
-    """Create a cluster's instances, and wait until they are available."""
-    eventually(lambda: region.describe_cluster(name)["Status"] == "available", f"{name} has its volume")
-    for number in range(1, instances + 1):
-        region.rds.create_db_instance(
-            DBInstanceIdentifier=f"{name}-{number}",
-            DBClusterIdentifier=name,
-            Engine="aurora-mysql",
-            DBInstanceClass="db.r6g.large",
-        )
-    region.wait_available(name, 120)
 
 
 def query(
@@ -251,7 +238,7 @@ def test_snapshot_point_in_time_and_clone_restores_have_expected_rows(region: Lo
         DBClusterIdentifier="clone", RestoreType="copy-on-write", **latest_params
     )
     for name, expected in expected_counts.items():
-        add_instances(region, name)
+        region.add_mysql_instances(name)
         assert query(region, name, COUNT_SQL) == [(expected,)], name
 
 
@@ -319,7 +306,7 @@ def test_retained_backup_of_deleted_cluster_can_be_restored(region: LocalRegion)
         SourceDbClusterResourceId=resource_id,
         UseLatestRestorableTime=True,
     )
-    add_instances(region, f"{name}-again")
+    region.add_mysql_instances(f"{name}-again")
     assert query(region, f"{name}-again", COUNT_SQL) == [(1,)]
 
 
@@ -354,5 +341,5 @@ def test_replication_and_point_in_time_restore_work_after_binlog_reset(region: L
     region.rds.restore_db_cluster_to_point_in_time(
         DBClusterIdentifier=copy, SourceDBClusterIdentifier=name, RestoreToTime=moment
     )
-    add_instances(region, copy)
+    region.add_mysql_instances(copy)
     assert query(region, copy, COUNT_SQL) == [(1,)]
