@@ -22,7 +22,7 @@ def stop_orphans(home: Home, runtimes: tuple[str, ...] = ("embedded", "auto")) -
     """
     from aurora_lab.emulator.runtime.select import select_runtime  # noqa: PLC0415 - queries the container engine
 
-    for server in _find_mysql_servers(home.data):  # includes those of templates and other Regions
+    for server in find_running_mysql_servers(home.data):  # includes those of templates and other Regions
         server.stop("fast", STOP_TIMEOUT_SECONDS)
     if not home.data.is_dir():
         return
@@ -42,13 +42,13 @@ def kill_orphans(folder: Path) -> None:
     The servers are found by their command lines, because the files may be gone, or in a mount that only their region
     could see.
     """
-    for server in _find_mysql_servers(folder):
+    for server in find_running_mysql_servers(folder):
         server.kill()
     for main, data in list(processes.find_postmasters(folder.resolve())):
         processes.kill_server(main, data)
 
 
-def _find_mysql_servers(folder: Path) -> list[Server]:
+def find_running_mysql_servers(folder: Path) -> list[Server]:
     if not list(processes.scan_command_lines(f"--datadir={folder.resolve()}")):
         return []
     from aurora_lab.emulator.runtime.mysql.server import find_mysql_servers  # noqa: PLC0415 - only needed for MySQL

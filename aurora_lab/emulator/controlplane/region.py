@@ -36,6 +36,7 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     is_rds_instance,
     is_replica_cluster,
 )
+from aurora_lab.emulator.controlplane.server_ports import reassign_taken_ports
 from aurora_lab.emulator.controlplane.state.auto_pause import PausedInstances, find_paused_instances
 from aurora_lab.emulator.controlplane.state.clock import LabClock
 from aurora_lab.emulator.controlplane.state.component import Reconciler
@@ -243,6 +244,8 @@ class Region(ManagedRegion):
         """Resume the clusters in the state file, kill orphaned servers, and start listening."""
         self.engines.default.template.ensure_data_dir()
         self._kill_orphans()
+        self._allocated_ports.update(self._server_ports().values())
+        reassign_taken_ports(self, self._allocated_ports)
         record_minor_upgrades(self)
         self.ledger.start_recording(self.clock.scale)
         saved = self.store.get(REGION, "router")
@@ -258,7 +261,6 @@ class Region(ManagedRegion):
         for instance in self.store.view(INSTANCE).values():
             if is_rds_instance(instance):
                 self.wake_controller(instance["_lab"]["plane"])
-        self._allocated_ports.update(self._server_ports().values())
         self.publish_changes()
         self._dns_publisher.start()
         for component in self.components:

@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import re
 import shutil
+import socket
 import tarfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 
 import pytest
 
@@ -72,8 +73,13 @@ def open_release_home(release: str) -> Iterator[LocalRegion]:
         for template in list((region.home.data / "template").glob("*-*")):
             outdated_name = re.sub(r"\.\d+-[0-9a-f]{12}", ".0-0123456789ab", template.name)
             template.rename(template.with_name(outdated_name))
-        region.start()
-        yield region
+        with ExitStack() as listeners:
+            # Take the stored server ports, or the workers that open copies of this home would race for them.
+            for port in set(re.findall(rb'"port": ([23]\d{4})', region.home.state.read_bytes())):
+                with suppress(OSError):
+                    listeners.enter_context(socket.create_server(("127.0.0.1", int(port)), reuse_port=True))
+            region.start()
+            yield region
     finally:
         client.stop_region(region.home)
         shutil.rmtree(folder)

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import socket
+
 import pytest
 
-from aurora_lab.emulator.controlplane.schema.documents import INSTANCE
+from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, instance_server_ports
 from aurora_lab.emulator.dataplane.types import ParameterError
 from aurora_lab.emulator.runtime.base import ServerStartError
 from support.fakes.health_checks import speed_up_health_checks
@@ -39,6 +41,16 @@ def test_primary_and_standby_get_new_ports_if_they_do_not_start(region, monkeypa
     assert taken_ports[private["server"].lower()] != private["port"]
     assert taken_ports[private["standby"]["resource"].lower()] != private["standby"]["port"]
     assert None not in (private["port"], private["standby"]["port"])
+
+
+@pytest.mark.parametrize("server", [0, 1], ids=["primary", "standby"])
+def test_port_taken_while_the_region_was_stopped_is_reassigned_when_it_opens(tmp_path, server):
+    with start_fake_region(tmp_path) as region:
+        region.create_rds_instance(MultiAZ=True)
+        old = list(instance_server_ports(region.store.get(INSTANCE, "pg")).values())
+    with socket.create_server(("127.0.0.1", old[server])), start_fake_region(tmp_path) as region:
+        new = instance_server_ports(region.store.get(INSTANCE, "pg")).values()
+        assert set(old) - set(new) == {old[server]}
 
 
 def test_rejected_parameter_is_reported_until_it_is_corrected(region, monkeypatch):
