@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Collection
 from typing import Any
 
@@ -13,13 +14,15 @@ from aurora_lab.emulator.controlplane.state.global_databases import secondary_st
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Kind
 
+log = logging.getLogger(__name__)
+
 SERVER_KINDS: tuple[Kind[Any], ...] = (INSTANCE, CLUSTER, DSQL_CLUSTER)
 
 
 def reassign_taken_ports(region: RegionState, server_ports: Collection[int]) -> None:
     """Give a free port to each server whose port is taken. Call this before the endpoints are published.
 
-    Waiting for the server's start to fail is too late. Until then, its clients and replicas would connect to the
+    Waiting for the server's start to fail is too late. Until then, the router would send its clients to the
     other program, which may be another region's database with the same password.
     """
     taken_ports = {port for port in server_ports if not is_port_free("127.0.0.1", port)}
@@ -35,5 +38,6 @@ def reassign_taken_ports(region: RegionState, server_ports: Collection[int]) -> 
             private = document["_lab"]
             for server in (private, private.get("standby"), secondary_storage_server(document)):
                 if server and server.get("port") in taken_ports:
+                    log.info("port %d of %s is in use, choosing another one", server["port"], identifier)
                     server["port"] = region.allocate_port()
                     region.store.put(kind, identifier, document)
