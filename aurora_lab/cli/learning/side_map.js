@@ -10,6 +10,8 @@ const OPEN_MAP = "aurora-lab:open-map";
 const WIDE_WINDOW = matchMedia("(min-width: 1280px)");
 // The tabs that page_plugins.js puts beside the notebook. They need the map's room.
 const SPLIT_TABS = /^aurora-lab-(console|points)/;
+// DSQL has no instances, and lesson 16's single one never changes. There, the map opens only on request.
+const LESSONS_WITHOUT_MAP = ["11", "16"];
 // Each poll makes the region query its servers. So the longer nothing has happened, the longer the pause between polls.
 // One change is usually followed by others, as in a failover.
 const FAST_FOR_MILLISECONDS = 8000;
@@ -147,7 +149,8 @@ export async function createPlugins(library) {
     }
     await Promise.all([app.restored, ...styles]);
 
-    const hasRoom = () => WIDE_WINDOW.matches && ![...shell.widgets("main")].some(({ id }) => SPLIT_TABS.test(id));
+    const mayOpen = () => WIDE_WINDOW.matches && !LESSONS_WITHOUT_MAP.includes(lessonOf(notebook));
+    const hasRoom = () => mayOpen() && ![...shell.widgets("main")].some(({ id }) => SPLIT_TABS.test(id));
     const openIfWanted = () => notebook && !isClosed && hasRoom() && shell.activateById(ID);
     let hadRoom = hasRoom();
     let wasVisible = false;
@@ -156,7 +159,7 @@ export async function createPlugins(library) {
       if (hasRoom() !== hadRoom) {
         hadRoom = hasRoom();
         if (hadRoom) openIfWanted();
-        else if (panel.isVisible && !WIDE_WINDOW.matches) shell.collapseLeft();
+        else if (panel.isVisible && !mayOpen()) shell.collapseLeft();
       } else if (panel.isVisible !== wasVisible && (panel.isVisible || (shell.leftCollapsed && hadRoom))) {
         remember(!panel.isVisible);
       }

@@ -9,7 +9,12 @@ from __future__ import annotations
 from html import escape
 from pathlib import Path
 
-from aurora_lab.course.views.failover_steps import Recording, describe_steps, format_failover_title
+from aurora_lab.course.views.failover_steps import (
+    Recording,
+    describe_steps,
+    format_failover_title,
+    name_event,
+)
 from aurora_lab.course.views.svg_map import WIDTH
 
 PLAYER_CSS_FILE = Path(__file__).with_suffix(".css")
@@ -26,12 +31,15 @@ def render_player(recording: Recording, width: int = WIDTH) -> str:
             f"<div><p><span>{step.elapsed}</span> {sentence}</p>"
             f'<div aria-hidden="true">{step.render_svg(width)}</div></div>'
         )
+    event = name_event(recording)
+    on_aws = (
+        "a failover usually takes up to a minute" if event == "failover" else "this can take minutes"
+    )  # FACTS 4.8
     # The form separates these radio buttons from others on the page. `method="dialog"` keeps Enter from sending it.
     return (
         '<form class="aurora-lab-failover" method="dialog" autocomplete="off">'
-        f'<div role="radiogroup" aria-label="Steps of the failover">{"".join(parts)}</div>'
-        "<small>Click a step, then use ← and →. These are the lab's times: on AWS, a failover usually takes "
-        "up to a minute.</small></form>"  # FACTS 4.8
+        f'<div role="radiogroup" aria-label="Steps of the {event}">{"".join(parts)}</div>'
+        f"<small>Click a step, then use ← and →. These are the lab's times: on AWS, {on_aws}.</small></form>"
     )
 
 

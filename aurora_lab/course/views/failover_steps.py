@@ -68,17 +68,35 @@ STEP_TEXTS = {
         "A client connects to the cluster endpoint, but a cached DNS answer sends it to {name}, now a reader.",
     ),
     "rejoined": ("Restart", "restarted", "The old writer {name} comes back as a reader."),
+    "restarted": (
+        "Restart",
+        "restarted",
+        "No reader takes over. After {outage:.2f} s, {name} runs again, and the volume has every confirmed commit.",
+    ),
+    "last-deleted": ("Deletion", "to be deleted", "{name}, the cluster's only instance, is being deleted."),
+    "emptied": (
+        "No instance",
+        "",
+        "The cluster has no instance, so nobody can query it. Its data is still in the volume.",
+    ),
+    "attached": (
+        "New instance",
+        "attached",
+        "The new instance {name} starts on the same volume, and the cluster endpoint points to it.",
+    ),
 }
 """For each kind of step: its title, the note in its instance's box, and its sentence."""
-OUTAGE_KINDS = ("crashed", "unresponsive", "az-outage", "stopped")
+OUTAGE_KINDS = ("crashed", "unresponsive", "az-outage", "stopped", "last-deleted")
 """The kinds of steps that begin a writer outage."""
 CLIENT_STATES = {
     **dict.fromkeys(OUTAGE_KINDS, ("lost its writer, and can't write", False)),
-    "repointed": ("can't write until it reconnects", False),
+    **dict.fromkeys(("repointed", "restarted", "attached"), ("can't write until it reconnects", False)),
     "misrouted": ("reached a reader, and can't write", False),
     "connected": ("reconnected, and can write", True),
 }
 """What a step means for a program that uses the cluster endpoint, and whether it can write then."""
+EVENT_NAMES = {"restarted": "restart", "attached": "instance replacement"}
+"""What a recording with this kind of step is called. Any other is a failover."""
 ENDPOINT_KINDS = frozenset({"repointed", "connected"})
 """The steps in which the map highlights the cluster endpoint, too."""
 
@@ -111,8 +129,15 @@ def latest_failover(state: LiveState, cluster: str | None = None) -> Recording |
     return max(recordings, key=lambda item: item["steps"][0]["at"], default=None)
 
 
+def name_event(recording: Recording) -> str:
+    return next(
+        (EVENT_NAMES[step["kind"]] for step in recording["steps"] if step["kind"] in EVENT_NAMES), "failover"
+    )
+
+
 def format_failover_title(recording: Recording) -> str:
-    return f"failover of {recording['cluster']} at {format_local_time(recording['steps'][0]['at'])}"
+    began = format_local_time(recording["steps"][0]["at"])
+    return f"{name_event(recording)} of {recording['cluster']} at {began}"
 
 
 def describe_steps(recording: Recording) -> list[FailoverStep]:

@@ -74,6 +74,7 @@ function addFailover(parent) {
   const player = make("div", "player", details);
   // JupyterLab would use these keys to move between cells.
   player.addEventListener("keydown", (event) => event.key.startsWith("Arrow") && event.stopPropagation());
+  details.addEventListener("toggle", () => details.open && details.scrollIntoView({ block: "nearest" }));
   let shown = {};
   return (next = {}) => {
     // A failover that is no longer recent stays while the learner is looking at it.

@@ -92,9 +92,12 @@ def _database_changes(old: LiveState, new: LiveState) -> Iterator[str]:
         and old_targets.get(route.label) != set(route.instances)
     ]
     yield from (sentence for kind, sentence in moves if kind == WRITER)
+    remaining = {item["id"] for item in new["instances"]}
+    yield from (
+        f"{_subject(item)} has been deleted." for name, item in instances.items() if name not in remaining
+    )
     for item in new["instances"]:
-        yield from _instance_changes(instances.pop(item["id"], None), item)
-    yield from (f"{_subject(item)} has been deleted." for item in instances.values())
+        yield from _instance_changes(instances.get(item["id"]), item)
     if old["status"] != new["status"]:
         yield _describe_status(new, new["status"])
     if old.get("volume") and new.get("volume"):

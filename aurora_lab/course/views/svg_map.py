@@ -12,6 +12,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from html import escape
+from itertools import pairwise
 from textwrap import wrap
 
 from aurora_lab.course.views import text_map
@@ -28,6 +29,7 @@ FONT_SIZE = 12
 PILL_HEIGHT = 24
 MAX_BOX_WIDTH = 190
 MAX_NAME_LINES = 3
+MAX_PICTURES = 2
 LANE_WIDTH = 4
 ERROR_COLOR = "#d32f4b"
 NEUTRAL_COLOR = "#8a919c"
@@ -87,8 +89,13 @@ def render_svg_map(state: LiveState, cluster: str | None = None, width: int = WI
         canvas.y = top + 70
         canvas.parts += [_draw_zone(canvas, state["region"] + letter, top, "") for letter in "abc"]
         canvas.y += GAP
-    for database in databases:
-        _draw_database(canvas, database, database.get("region", state["region"]))
+    for previous, database in pairwise([{}, *databases]):
+        # A side bar has room for two pictures, and that of a single RDS instance says the least.
+        if len(databases) > MAX_PICTURES and database.get("is_rds") and len(database["instances"]) == 1:
+            _write_rds_instance(canvas, database)
+        else:
+            _draw_replication(canvas, previous, database)
+            _draw_database(canvas, database, database.get("region", state["region"]))
     canvas.write(text_map.format_omitted(state))
     return canvas.to_svg()
 
@@ -102,6 +109,26 @@ def render_svg_volume(volume: LiveState, caption: Sequence[str]) -> str:
         canvas.write(line, size=16, bold=True)
         canvas.y += GAP
     return canvas.to_svg()
+
+
+def _write_rds_instance(canvas: _Canvas, database: LiveState) -> None:
+    canvas.y += GAP
+    canvas.write(text_map.format_title(database), size=13, bold=True)
+    canvas.write(f"{text_map.instance_status(database)}, in {database['az']}, with its own disk")
+    for cause in text_map.unique_problems([database]):
+        canvas.write(f"✗ {cause}", bold=True)
+    canvas.y += GAP
+
+
+def _draw_replication(canvas: _Canvas, above: LiveState, below: LiveState) -> None:
+    text, is_up = text_map.format_replication(above, below)
+    if not text:
+        return
+    arrow = "↓" if above["global"]["is_primary"] else "↑"
+    rect = (4 * MARGIN, canvas.y - 4, canvas.width - 8 * MARGIN, PILL_HEIGHT)
+    canvas.parts.append(_draw_panel(rect, 12, COLORS[GLOBAL] if is_up else ERROR_COLOR, 1.5))
+    canvas.write(f"{arrow if is_up else '✗'} {text}", bold=True)
+    canvas.y += GAP
 
 
 def _draw_database(canvas: _Canvas, database: LiveState, region: str) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import datetime
+from itertools import combinations, starmap
 from typing import Any
 
 from aurora_lab.common.wording import join_names, pluralize
@@ -153,6 +154,23 @@ def format_location(cluster: LiveState) -> str:
         return ""
     role = "primary" if member["is_primary"] else "secondary"
     return f"{cluster['region']}, {role} of the global database {member['id']}"
+
+
+def format_replication(first: LiveState, second: LiveState) -> tuple[str, bool]:
+    """Describe the link between a primary and its secondary, and say whether it works. The text is "" without one."""
+    members = [item.get("global", {}) for item in (first, second)]
+    if (
+        not all(members)
+        or members[0]["id"] != members[1]["id"]
+        or members[0]["is_primary"] == members[1]["is_primary"]
+    ):
+        return "", False
+    primary, secondary = (first, second) if members[0]["is_primary"] else (second, first)
+    if down := [item["region"] for item in (primary, secondary) if item.get("is_region_down")]:
+        return f"no replication: {down[0]} is down", False
+    lag = secondary["global"].get("lag_ms")
+    suffix = "" if lag is None else f", lag {format_lag(lag)}"
+    return f"replication to {secondary['region']}{suffix}", True
 
 
 def format_outages(database: LiveState) -> list[str]:
@@ -338,7 +356,10 @@ def format_omitted(state: LiveState) -> str:
 
 
 def render_text_map(state: LiveState, cluster: str | None) -> str:
-    parts = [_database_lines(item) for item in select_databases(state, cluster)]
+    databases = select_databases(state, cluster)
+    parts = [_database_lines(item) for item in databases]
+    if links := [text for text, _ in starmap(format_replication, combinations(databases, 2)) if text]:
+        parts.append(links)
     if preamble := format_preamble(state, cluster):
         parts.insert(0, preamble)
     if omitted := format_omitted(state):

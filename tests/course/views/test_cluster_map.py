@@ -436,7 +436,7 @@ def on_map(*databases: dict[str, Any]) -> list[Any]:
         (
             [cluster(readers="r1")],
             [cluster(readers="r2 r3")],
-            "r2 is available. r3 is available. r1 has been deleted.",
+            "r1 has been deleted. r2 is available. r3 is available.",
         ),
         ([cluster(readers="")], [cluster("", "")], "w has been deleted."),
         (

@@ -79,7 +79,7 @@ def test_lessons_databases_come_first_and_the_side_map_omits_other_lessons(tmp_p
 
 def test_global_database_is_shown_with_both_regions_and_its_endpoint(tmp_path, states) -> None:
     def member(name: str, region: str, *targets: str) -> dict[str, Any]:
-        membership = {"id": "tickets", "is_primary": bool(targets), "leads_to": targets}
+        membership = {"id": "tickets", "is_primary": bool(targets), "leads_to": targets, "lag_ms": 1000}
         return cluster(f"{name}-1", "", id=name, region=region, **{"global": membership})
 
     states[""] = region_state(member("oregon", "us-west-2"), regions=["us-west-2", "eu-west-1"])
@@ -87,6 +87,7 @@ def test_global_database_is_shown_with_both_regions_and_its_endpoint(tmp_path, s
     rendered = draw(tmp_path, "10")
     assert titles(rendered.svg) == ["oregon", "ireland"]
     assert "eu-west-1a" in rendered.svg
+    assert "↑ replication to us-west-2, lag 1.0 s" in rendered.svg
     assert arrow_targets(rendered.svg, "global") == {"ireland-1"}
     assert "the global endpoint points to ireland-1" in rendered.text
 
@@ -185,6 +186,14 @@ def test_secondary_shows_no_lag_while_its_primary_is_unreachable(tmp_path, state
         return cluster("", "r", id=name, region="us-west-2", **{"global": membership}, **fields)
 
     states[""] = region_state(member("oregon", is_region_down=True), member("ireland"))
-    oregon, ireland = draw(tmp_path, "10").text.split("\n\n")
+    oregon, ireland, link = draw(tmp_path, "10").text.split("\n\n")
+    assert link == "no replication: us-west-2 is down"
     assert oregon.startswith("cluster oregon: unreachable")
     assert ("lag" in ireland, "is missing here" in ireland) == (False, True)
+
+
+def test_single_rds_instances_leave_the_room_to_the_cluster(tmp_path, states) -> None:
+    servers = [instance(name, "primary", 0, leads_to=[name]) for name in ("old-rds", "new-rds")]
+    states[""] = region_state(cluster(), databases=servers)
+    svg = draw(tmp_path, "02").svg
+    assert (svg.count("with its own disk"), "old-rds endpoint" in svg) == (2, False)

@@ -1,5 +1,7 @@
 """Records the steps of a cluster's latest failover, which is over too quickly for the live map to poll them.
 
+A restart in place and the replacement of the only instance are recorded in the same way.
+
 A step has a time, the instance that it is about, and the cluster's state in the format of `GET /_lab/live`. The
 recording is kept in memory only.
 
@@ -14,6 +16,10 @@ completed      the target        the cluster is available again
 abandoned      the old writer    no reader is left to try
 connected      any               a client first reaches it through the cluster endpoint, after the promotion
 rejoined       the old writer    it has started as a reader
+restarted      the old writer    it runs again after a crash, because no reader could take over
+last-deleted   the old writer    the only instance is about to be removed
+emptied        the old writer    the cluster has no instance
+attached       the new writer    the first instance after that has started
 """
 
 from __future__ import annotations
@@ -49,6 +55,8 @@ class _Recording:
     down_writer: str
     """The old writer while it is known to be down, which the endpoints may not reflect yet."""
     new_writer: str = ""
+    next_start: str = ""
+    """Without a failover, the kind of step that the next start of an instance is."""
     steps: list[dict[str, Any]] = field(default_factory=list)
     first_connections: dict[str, str] = field(default_factory=dict)
     """When a client first reached each instance. The router's thread adds to it."""
@@ -67,16 +75,26 @@ class FailoverRecorder:
         self._recording = _Recording(old_writer, "" if cause in PLANNED_CAUSES else old_writer)
         self.record(cause, old_writer)
 
+    def begin_restart(self, cause: Cause, writer: str) -> None:
+        self._recording = _Recording(writer, writer, next_start="restarted")
+        self.record(cause, writer)
+
+    def begin_replacement(self, writer: str) -> None:
+        self._recording = _Recording(writer, writer, next_start="attached")
+        self.record("last-deleted", writer)
+
     def record(self, kind: str, instance: str) -> None:
         """Add a step, unless the failover began before the region was restarted."""
         recording = self._recording
         cluster = find_cluster(self._region.store, self._resource_id)
         if recording is None or cluster is None:
             return
-        if kind == "promoted":
+        if kind in ("promoted", recording.next_start):
             recording.new_writer = instance
             recording.first_connections = self._region.connection_log.watch(cluster["Endpoint"])
         state = self._describe_cluster(cluster, recording)
+        if kind == "emptied":  # The next instance may have been requested already.
+            state.update(instances=[], leads_to={})
         recording.steps.append({"kind": kind, "instance": instance, "at": iso_timestamp(), "cluster": state})
 
     def record_stop(self) -> None:
@@ -87,8 +105,12 @@ class FailoverRecorder:
             self.record("stopped", recording.old_writer)
 
     def record_start(self, instance: str) -> None:
-        """Record a `rejoined` step if this is the old writer's first start since it was replaced."""
+        """Record the start that ends a restart or a replacement, or the old writer's first one after a failover."""
         recording = self._recording
+        if recording is not None and recording.next_start:
+            if not recording.new_writer:
+                self.record(recording.next_start, instance)
+            return
         if recording is None or instance != recording.old_writer or not recording.new_writer:
             return
         # After a deletion, an instance with that name is a new one.
@@ -101,6 +123,8 @@ class FailoverRecorder:
         recording = self._recording
         if recording is None or not (steps := list(recording.steps)):
             return []
+        if recording.next_start and not recording.new_writer:
+            return []  # The live map shows this state.
         is_undone = cluster["_lab"]["epoch"] < steps[-1]["cluster"]["epoch"]
         if is_undone or steps[-1]["at"] < iso_timestamp(datetime.now(UTC) - RECENT):
             return []
@@ -144,7 +168,8 @@ class FailoverRecorder:
 
 def _connection_steps(steps: list[dict[str, Any]], recording: _Recording) -> list[dict[str, Any]]:
     """Return a step for each first connection, with the state of the step before it."""
-    repointed_at = next((step["at"] for step in steps if step["kind"] == "repointed"), None)
+    kinds = ("repointed", recording.next_start)
+    repointed_at = next((step["at"] for step in steps if step["kind"] in kinds), None)
     if repointed_at is None:
         return []
     deadline = iso_timestamp(datetime.fromisoformat(repointed_at) + RECONNECT_WINDOW)

@@ -84,6 +84,11 @@ def delete_instance(controller: ClusterController, cluster: Cluster, instance: I
     controller.started_servers.discard(resource_id)
     store = controller.region.store
     with store.transaction():
+        others = [
+            item for item in controller.instances(cluster) if item["DBInstanceIdentifier"] != identifier
+        ]
+        if is_last := is_writer and not others:
+            controller.failover_recorder.begin_replacement(identifier)
         store.delete(INSTANCE, identifier)
         store.delete(TAGS, instance["DBInstanceArn"])
         if is_writer:
@@ -92,6 +97,8 @@ def delete_instance(controller: ClusterController, cluster: Cluster, instance: I
             next_writer = next((name for name in candidates if name != identifier), None)
             controller.set_cluster_private(writer=next_writer)
     controller.region.publish_changes()
+    if is_last:
+        controller.failover_recorder.record("emptied", identifier)
     controller.emit_rds_event("RDS-EVENT-0003", instance)
     controller.emit_rds_event("RDS-EVENT-0385", instance)
     updated_cluster = controller.load_cluster()

@@ -233,6 +233,9 @@ def _recover_writer(controller: ClusterController, cluster: Cluster) -> bool:
     if running and controller.is_unresponsive(resource_id):
         controller.plane.kill(resource_id)
     controller.set_serving(resource_id, False)
+    if was_started:
+        cause = "unresponsive" if running else "crashed"
+        controller.failover_recorder.begin_restart(cause, writer["DBInstanceIdentifier"])
     start_aurora_instance(controller, cluster, writer)
     if was_started:
         controller.emit_rds_event("RDS-EVENT-0006", writer)

@@ -40,6 +40,8 @@ class GlobalLagMonitor:
         self._next_poll_at = 0.0
         self._last_feedback: dict[str, tuple[int, int]] = {}
         """Each storage server's last known LSN and oldest transaction id."""
+        self.lags_ms: dict[str, int] = {}
+        """The latest durability lag, by the name of each secondary's Region."""
 
     def measure_if_due(self, controller: ClusterController, global_database: GlobalDatabase) -> None:
         if monotonic() >= self._next_poll_at:
@@ -68,6 +70,7 @@ class GlobalLagMonitor:
                     _record_lag_metrics(region, cluster, row, controller.region.name)
                 regions.append(row)
                 instances += _instance_status_rows(get_cluster_controller(region, cluster), cluster, row)
+            self.lags_ms = {row["aws_region"]: row["durable"] for row in regions if row["durable"] >= 0}
             self._enforce_rpo(controller, [row["rpo"] for row in regions if row["rpo"] >= 0])
             for region, cluster in members:
                 member_plane = get_global_plane(get_cluster_controller(region, cluster))

@@ -20,6 +20,7 @@ from aurora_lab.emulator.controlplane.clusters.replica_lag import get_replica_la
 from aurora_lab.emulator.controlplane.controllers.controller import Controller
 from aurora_lab.emulator.controlplane.controllers.registry import instance_controller
 from aurora_lab.emulator.controlplane.dsql.documents import DSQL_CLUSTER
+from aurora_lab.emulator.controlplane.global_databases.lag_monitor import get_lag_monitor
 from aurora_lab.emulator.controlplane.lab_api.status import (
     format_server_metrics,
     summarize_clusters,
@@ -190,6 +191,7 @@ def _add_context(region: RegionState, kind: Kind[Any], summaries: list[Document]
                 "id": global_database["GlobalClusterIdentifier"],
                 "is_primary": global_database["_lab"]["primary"] == document["DbClusterResourceId"],
                 "leads_to": region.dns_zone.instances(global_database["Endpoint"]),
+                "lag_ms": get_lag_monitor(region, global_database).lags_ms.get(region.name),
             }
     return summaries
 

@@ -10,6 +10,7 @@ import pytest
 from aurora_lab.course.views.failover_steps import describe_steps
 from aurora_lab.emulator.controlplane.clusters import failover_recorder
 from aurora_lab.emulator.controlplane.clusters.controller import get_cluster_controller
+from aurora_lab.emulator.controlplane.lab_api.faults import apply_fault
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER
 from aurora_lab.emulator.controlplane.state.frontend import MAX_LOGGED_CONNECTIONS
 from aurora_lab.emulator.dataplane.types import ClusterError
@@ -164,3 +165,28 @@ def test_step_has_what_the_map_shows_of_the_cluster_and_its_instances(failed_ove
             {"id": "shop-2", "role": "reader", "az": "us-west-2b", **shared},
         ],
     }
+
+
+def test_replacement_of_the_only_instance_shows_the_volume_without_one(fake_region):
+    fake_region.create_cluster("shop", instances=1)
+    fake_region.rds("DeleteDBInstance", DBInstanceIdentifier="shop-1")
+    eventually(lambda: not fake_region.describe_cluster("shop")["DBClusterMembers"], "no instance")
+    assert read_steps(fake_region) == []
+    instance = {"Engine": "aurora-postgresql", "DBInstanceClass": "db.r6g.large"}
+    fake_region.rds("CreateDBInstance", DBClusterIdentifier="shop", DBInstanceIdentifier="shop-2", **instance)
+    assert "Its data is still in the volume" in wait_for_step(fake_region, "attached")[1]
+    steps = read_steps(fake_region)
+    assert [[item["id"] for item in step["cluster"]["instances"]] for step in steps] == [
+        ["shop-1"],
+        [],
+        ["shop-2"],
+    ]
+
+
+def test_crash_without_a_reader_is_a_restart(fake_region):
+    fake_region.create_cluster("shop", instances=1)
+    apply_fault(fake_region, {"kind": "instance", "name": "shop-1", "action": "kill"})
+    wait_for_step(fake_region, "restarted")
+    fake_region.connection_log.record(fake_region.describe_cluster("shop")["Endpoint"], "shop-1")
+    steps = [(step["kind"], step["cluster"]["instances"][0]["server"]) for step in read_steps(fake_region)]
+    assert steps == [("crashed", "down"), ("restarted", "running"), ("connected", "running")]
