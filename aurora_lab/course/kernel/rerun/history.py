@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -62,6 +62,8 @@ class History:
         """By cell id, for the runs whose variables this kernel has."""
         self.undone_names: set[str] = set()
         self.active: ActiveRun | None = None
+        self._corrected: tuple[str, str, KernelState] | None = None
+        """The id and the source of the cell whose correction is running, and the variables before it."""
 
     def read(self) -> list[CellRun]:
         """Return the journal for the notebook's present cells. After a split, the parts share their run's savepoint."""
@@ -109,14 +111,17 @@ class History:
         losses = (change for change in preview.losses if change not in by_cells)
         return preview._replace(losses=(*losses, *edits)), target
 
+    def has_added_load(self, runs: Sequence[CellRun]) -> bool:
+        """A pool's load makes auto scaling add readers, which a preview doesn't list as the cell's changes."""
+        undo_logs = filter(None, (self._undo_logs.get(run.cell_id) for run in runs))
+        return any(log.drops_connections() for log in undo_logs)
+
     def roll_back(
         self, runs: list[CellRun], first: int, target: int, preview: Preview
     ) -> tuple[list[CellRun], str]:
         """Go back to where `runs[first]` started. Return the remaining runs, and the savepoint of that point if any."""
         namespace = self._shell.user_ns
-        # A pool's load makes auto scaling add readers, which the preview doesn't list as the cell's changes.
-        undo_logs = filter(None, (self._undo_logs.get(run.cell_id) for run in runs[first:]))
-        adds_load = any(log.drops_connections() for log in undo_logs)
+        adds_load = self.has_added_load(runs[first:])
         restart = bool(preview.changes) or adds_load or any(run.closes_sessions for run in runs[first:])
         if restart:
             for scenario in kernel_state.find_scenarios(namespace):
@@ -246,6 +251,27 @@ class History:
             after = []  # Their savepoints lack this run's changes.
         write_journal(self._home, self._cells.lesson, runs := [*before, run, *after])
         return runs
+
+    def begin_correction(self, cell_id: str, source: str, stale_names: Collection[str]) -> None:
+        """Start to run a part of a cell again. It will count as a part of the cell's last run."""
+        self._corrected = (cell_id, source, KernelState.capture(self._shell.user_ns))
+        for name in stale_names:
+            self._shell.user_ns.pop(name, None)
+
+    def finish_correction(self) -> None:
+        assert self._corrected is not None, "a correction has begun"
+        cell_id, source, before = self._corrected
+        self._corrected = None
+        namespace = self._shell.user_ns
+        undo_log = self._undo_logs[cell_id]
+        undo_log.variables = before.undo_log(KernelState.capture(namespace)).variables | undo_log.variables
+        runs = self.read()
+        for run in runs:
+            if run.cell_id == cell_id:
+                run.source = source
+                run.values = undo_log.assigned_values(namespace)
+                run.period = [*run.period[:1], iso_timestamp()] if run.period else run.period
+        write_journal(self._home, self._cells.lesson, runs)
 
     def _open_sessions(self) -> set[int]:
         info = self._home.info()

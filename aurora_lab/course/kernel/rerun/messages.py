@@ -15,6 +15,10 @@ MAX_LISTED = 5
 MAX_LISTED_LOSSES = 20
 NO_COPY = "The lab has no copy of the lesson from before this cell."
 COPIED = "The lab has copied the lesson's databases, so that it can undo this cell."
+CORRECTED = (
+    "Your edit doesn't change the experiment, so the lab kept it, and ran only the other lines. To repeat all of "
+    "it, run the cell again without an edit."
+)
 COPY_PROBLEMS = {
     "no-room": "A copy of the lesson's databases would take more than 4 GB, or leave less than 1 GB of the disk free.",
     "still-changing": "The lesson's databases were still changing.",
@@ -60,10 +64,14 @@ _REASONS = {
 }
 
 
-def undone_card(preview: Preview, *, has_later_runs: bool, was_split: bool = False) -> Card:
+def undone_card(
+    preview: Preview, *, has_later_runs: bool, was_split: bool = False, had_load: bool = False
+) -> Card:
     undone = "this cell and the ones below it" if has_later_runs else "this cell's last run"
     effects = _list_undoing(preview.changes, past=True)
     sentences = [f"The lab undid {undone}.", f"It {effects}." if effects else ""]
+    if had_load:
+        sentences.append("The connections and the readers are back to how they were before.")
     operations = [
         item.other_noun for item in preview.changes if item.verb is Verb.CHANGED and item.other_noun
     ]

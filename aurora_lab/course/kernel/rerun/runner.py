@@ -29,6 +29,7 @@ from aurora_lab.course.kernel.lesson_names import LessonNames, adopted_card, lef
 from aurora_lab.course.kernel.notebook_name import follow_rename
 from aurora_lab.course.kernel.request_author import attributed_to, install_request_hook
 from aurora_lab.course.kernel.rerun import kernel_state, messages
+from aurora_lab.course.kernel.rerun.correction import Correction, plan_correction
 from aurora_lab.course.kernel.rerun.decision import (
     Action,
     Rerun,
@@ -113,6 +114,9 @@ class CellRunner:
         self._run_all = RunAllDetector()
         self._question: Question | None = None
         self._refusal: Refusal | None = None
+        self._completed_cell = ""
+        """The id of the lesson's last cell that did more than read, if it ran to its end."""
+        self._correction: Correction | None = None
         self._status_display = ""
         """The id of the current cell's output that shows progress, and then the outcome."""
         self._shown_warnings: set[str] = set()
@@ -129,6 +133,9 @@ class CellRunner:
             if self._refusal.is_error:
                 raise CellNotRunError
             return ast.Module([], [])
+        if self._correction is not None and isinstance(node, ast.Module):
+            kept = self._correction.kept
+            return ast.Module([item for index, item in enumerate(node.body) if index not in kept], [])
         if self._history.active is not None and self._history.active.run.role == "answer":
             for scenario in kernel_state.find_scenarios(self._shell.user_ns):
                 new_ids = scenario._new_process_ids()
@@ -239,6 +246,8 @@ class CellRunner:
         if first is None:
             self._begin(cell, source, runs)
             return
+        if not is_run_all and self._begin_correction(cell, source, runs, first):
+            return
         later = _list_later_exercises(cell, runs[first:])
         starts_over = self._starts_next_try(cell, runs)
         rerun = Rerun(
@@ -277,10 +286,30 @@ class CellRunner:
             card = messages.question_card(cell, later, preview, is_skipped=action is Action.SKIP)
             self._refusal = Refusal(card, is_error=action is Action.ASK)
 
+    def _begin_correction(self, cell: LessonCell, source: str, runs: list[CellRun], first: int) -> bool:
+        """If the edit leaves the last run's experiment as it is, keep that run, and return True."""
+        last = runs[first]
+        is_current = self._completed_cell == cell.id == last.cell_id
+        if cell.role != "answer" or not (is_current and last.changes_region):
+            return False
+        self._correction = plan_correction(
+            self._shell.transform_cell(last.source),
+            self._shell.transform_cell(source),
+            [run.source for run in runs[:first]],
+            self._shell.user_ns,
+        )
+        if self._correction is None:
+            return False
+        self._history.begin_correction(cell.id, source, self._correction.stale_names)
+        self._show_status(notice(messages.CORRECTED))
+        return True
+
     def _roll_back(  # noqa: PLR0917
         self, cell: LessonCell, source: str, runs: list[CellRun], first: int, target: int, preview: Preview
     ) -> None:
-        if preview.changes:
+        self._completed_cell = ""
+        had_load = self._history.has_added_load(runs[first:])
+        if preview.changes or had_load:
             self._show_progress("Undoing this cell's last run ...")
         try:
             kept, start = self._history.roll_back(runs, first, target, preview)
@@ -291,7 +320,7 @@ class CellRunner:
         if preview.losses:
             forget_calls_since(self._home, int(runs[target].start) / 1e9)
         self._begin(cell, source, kept, start=start)
-        if preview.changes or preview.kept or preview.losses:
+        if preview.changes or preview.kept or preview.losses or had_load:
             if runs[
                 first
             ].workload_tables:  # Background clients write to databases that the cell hasn't touched.
@@ -300,7 +329,9 @@ class CellRunner:
             has_later_runs = len(runs) > first + 1
             was_split = is_split_above(runs, first)
             self._show_status(
-                messages.undone_card(preview, has_later_runs=has_later_runs, was_split=was_split)
+                messages.undone_card(
+                    preview, has_later_runs=has_later_runs, was_split=was_split, had_load=had_load
+                )
             )
 
     def _begin(self, cell: LessonCell, source: str, runs: list[CellRun], **options: Any) -> None:
@@ -319,7 +350,13 @@ class CellRunner:
         if self._refusal is not None:
             self._show_status(self._refusal.card)
             self._refusal = None
+        elif self._correction is not None:
+            with suppress(OSError, KeyboardInterrupt):
+                self._history.finish_correction()
         elif self._history.active is not None:
+            run = self._history.active.run
+            if not run.only_reads or run.cell_id == self._completed_cell:
+                self._completed_cell = run.cell_id if result.success else ""
             if self._history.active.cell.is_added:  # What the exercise has asked for belongs to this run.
                 with suppress(RegionError, OSError, KeyboardInterrupt):
                     self._claim(self._history.read())
@@ -330,6 +367,7 @@ class CellRunner:
                 and error.name in self._history.undone_names
             ):
                 self._show(messages.undone_variable_card(str(error.name)))
+        self._correction = None
         self._attribution.close()
         self._run_all.end_cell()
 

@@ -384,3 +384,19 @@ def test_rollback_does_not_wait_for_an_instance_whose_zone_had_just_failed(lab, 
     monkeypatch.setattr("aurora_lab.emulator.controlplane.savepoints.rollback.START_TIMEOUT_SECONDS", 5)
     assert "The lab undid" in kernel.run("2", "lab.insert('shop', 'b')")
     assert lab.rows("shop") == ["b"]
+
+
+def test_corrected_number_keeps_the_experiment_and_is_undone_with_it(lab, shop):
+    answer = "price = {}\nlab.insert('shop', 'b')\ndouble = 2 * price"
+    shop.run("3", answer.format(1))
+    assert "kept it, and ran only the other lines" in shop.run("3", answer.format(2) + "\nextra = 0")
+    assert (lab.rows("shop"), shop.shell.user_ns["double"]) == (["a", "b"], 4)
+    assert "The lab undid" in shop.run("3", "lab.insert('shop', 'c')")
+    assert lab.rows("shop") == ["a", "c"]
+    assert shop.shell.user_ns.keys().isdisjoint({"price", "double", "extra"})
+
+
+def test_correction_after_an_error_repeats_the_experiment(lab, shop):
+    shop.run("3", "lab.insert('shop', 'b')\nprice = 1 / 0")
+    assert "The lab undid" in shop.run("3", "lab.insert('shop', 'b')\nprice = 1")
+    assert lab.rows("shop") == ["a", "b"]
