@@ -29,6 +29,9 @@ DUPLICATE_ORDER = re.compile(r"^(\S+ \S+) UTC:.*Key \(number\)=\((\d+)\) already
 """Matches the server log's entry for an order that was sent again, and captures its time and number."""
 PROGRAM_FRAME = re.compile(r'^ *File ".*/program\.py", line (\d+)', re.MULTILINE)
 """Matches a frame of the drill's program in a traceback."""
+STALE_DNS_CAUSE = (
+    "After a failover, a cached DNS answer can send a connection to the old writer, now a reader."
+)
 IN_FLIGHT_WINDOW = timedelta(seconds=0.5)
 """Missing numbers are ignored for this long before the last write.
 
@@ -413,8 +416,13 @@ def define_failover_exercise(exercise_id: str, cluster: str = "webshop", needs: 
             ),
             "never-reconnects": Wrong(
                 failover_program(first_line).replace("if session.closed:", "if False:"),
-                "A closed connection stays closed. At the start of the `try`, connect again if `session.closed` is "
-                "true. Use `autocommit=True`, because otherwise nothing is committed.",
+                "After an error, the connection is broken, or leads to a reader. So close it in `except`. At the start "
+                "of the `try`, connect again if `session.closed` is true. Use `autocommit=True`, because otherwise "
+                "nothing is committed.",
+            ),
+            "read-only": Wrong(
+                failover_program(first_line, caught="psycopg.OperationalError"),
+                f"{STALE_DNS_CAUSE} Catch `psycopg.errors.ReadOnlySqlTransaction`, too, and close that connection.",
             ),
             "reconnects-only": Wrong(
                 failover_program(first_line, transient).replace(" on conflict do nothing", ""),
@@ -447,16 +455,16 @@ def define_failover_exercise(exercise_id: str, cluster: str = "webshop", needs: 
         try:
             passed = verify_drill(region, first_line, "orders", first_number=1)
         except StoppedWriting as stopped:
-            _require_survival(region, cluster, had_failover=stopped.had_failover)
+            require_survival(region, cluster, had_failover=stopped.had_failover)
             raise
-        _require_survival(region, cluster, had_failover=True)
+        require_survival(region, cluster, had_failover=True)
         return passed
 
     return check_program_survived
 
 
-def _require_survival(region: RegionView, cluster: str, *, had_failover: bool) -> None:
-    """Raise a Mistake that says where the drill's program stopped writing, unless it survived both faults."""
+def require_survival(region: RegionView, cluster: str, *, had_failover: bool) -> None:
+    """Raise a Mistake that says where the drill's program stopped writing, unless it survived all faults."""
     writer = require_available_writer(region, require_cluster(region, cluster))
     query = "select program, has_survived, has_ended, error, output from ending"
     try:
@@ -465,7 +473,7 @@ def _require_survival(region: RegionView, cluster: str, *, had_failover: bool) -
         if error.sqlstate != "42P01":
             raise
         return  # The program stopped before the failover, or an earlier release ran the drill.
-    expected = "The program keeps writing after the failover, and after the next broken connection."
+    expected = "The program keeps writing after each of the drill's faults."
     for program, has_survived, has_ended, message, output in rows:
         if has_survived:
             return
@@ -493,6 +501,10 @@ def _require_survival(region: RegionView, cluster: str, *, had_failover: bool) -
         seen = f"The program ended in line {lines[-1]}, `{code}`, with {quoted}."
         if not message.startswith("psycopg"):
             raise Mistake("broken-code", seen, expected)
+        if message.startswith("psycopg.errors.ReadOnlySqlTransaction") and not _is_in_except_block(
+            program, lines
+        ):
+            raise Mistake("read-only", seen, expected)
         raise Mistake("fails-in-except" if _is_in_except_block(program, lines) else "stopped", seen, expected)
 
 

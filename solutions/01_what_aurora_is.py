@@ -103,21 +103,29 @@ lab.predict("01.1", choice)
 # %% [markdown]
 # ### 01.1 Crash the instance
 #
-# The next cell takes orders 1 to 200, and crashes `bakery-1` halfway through. Watch the map while it runs.
+# The next cell takes orders 1 to 200, and crashes `bakery-1` halfway through. The crash is over in a moment, so
+# afterward, press **Step through the restart** below the map.
 
 # %%
 wait = lab.take_orders(cluster_endpoint, 1, 200, fault="instance bakery-1")
 
 # %% [markdown]
 # The client says that all 200 are confirmed. Don't take its word for it: write a query that returns how many of them
-# are **not** in the table `orders`. Run it with `lab.query(cluster_endpoint, "...")`, and store the result in `missing`.
+# are **not** in the table `orders`. The cell below your answer runs it twice: on the real table, and on a copy that
+# lacks a few orders.
 
 # %% exercise="01.1"
-missing = ...
+sql = "select ... from orders"
 ### BEGIN SOLUTION
-missing = lab.query(cluster_endpoint, "select 200 - count(*) as missing from orders")
+sql = "select 200 - count(*) as missing from orders"
 ### END SOLUTION
-print(missing)
+
+# %%
+missing = missing_in_copy = None
+COPY = "create temp table orders as select * from orders where id not in (1, 77, 200);"
+missing = lab.query(cluster_endpoint, sql)
+missing_in_copy = lab.query(cluster_endpoint, COPY + sql)
+print("In the table:", missing, "In the copy:", missing_in_copy, sep="\n")
 
 # %% check="01.1"
 lab.check("01.1")
@@ -273,7 +281,8 @@ lab.check("01.4")
 
 # %% [markdown]
 # **Compute and storage are separate.** `bakery-2` needed no copy and no backup, even in another AZ. It attached to the
-# cluster's volume [1.1], and the cluster endpoint now points to it.
+# cluster's volume [1.1], and the cluster endpoint now points to it. To see the volume without any instance, press
+# **Step through the instance replacement** below the map.
 #
 # In production, add the new instance first: AWS's console may delete a cluster along with its last instance [1.35].
 

@@ -563,13 +563,18 @@ lab.reveal("03.8")
 #
 # A colleague's fix is to write and read through the same endpoint. Run her cell, and read the error. Then correct it,
 # so that the page always shows the right number, even after a failover.
+#
+# Twenty screens in the lobby show the same number, and refresh it every second. Choose their host, too. They must not
+# slow down the sales.
 
 # %% exercise="03.8"
 write_host = reader_endpoint
 read_host = reader_endpoint
+lobby_host = ...
 ### BEGIN SOLUTION
 write_host = cluster_endpoint
 read_host = cluster_endpoint
+lobby_host = reader_endpoint
 ### END SOLUTION
 sell_seats(write_host, read_host)
 
@@ -577,7 +582,7 @@ sell_seats(write_host, read_host)
 lab.check("03.8")
 
 # %% [markdown]
-# Use the reader endpoint for reads that can be a moment behind, such as reports. Lesson 17 has more ways to avoid stale
+# Use the reader endpoint for reads that can be a moment behind, such as those of the lobby's screens. Lesson 17 has more ways to avoid stale
 # reads.
 
 # %% [markdown] tags=["instructor"]

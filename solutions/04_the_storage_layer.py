@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "04"
 #     title: The storage layer
-#     minutes: 55
+#     minutes: 45
 #     objectives:
 #       - say how many storage nodes can fail before a commit has to wait, and before a failover does
 #       - work out from the nodes' positions how much of the log is durable
@@ -29,13 +29,13 @@
 
 # %% [markdown]
 # On AWS, you can only simulate a node's failure [7.38]. In the lab, you can stop one. The first cell creates a writer
-# in `us-west-2a` and a reader in `us-west-2b`. The third AZ has only storage nodes. Watch the six nodes at the
+# in `us-west-2a` and a reader in `us-west-2b`. Watch the six nodes at the
 # bottom of the map.
 
 # %% [markdown] tags=["instructor"]
 # | exercise | 04.1 | 04.2 | 04.3 | 04.4 | 04.5 | 04.6 | 04.7 | 04.8 | 04.9 | 04.10 | 04.11 |
 # |---|---|---|---|---|---|---|---|---|---|---|---|
-# | minutes | 7 | 8 | 9 | 9 | 13 | 8 | 6 | 8 | 5 | 8 | 8 |
+# | minutes | 6 | 7 | 9 | 8 | 13 | 8 | 6 | 8 | 5 | 6 | 7 |
 
 # %%
 import os
@@ -75,7 +75,7 @@ storage.wait_for_commit(commit)
 # %% [markdown]
 # ## 1 · An AZ fails
 #
-# **Predict.** The AZ `us-west-2c` fails, taking out two of six storage nodes. What happens to the next commit?
+# **Predict.** An AZ fails, and takes out two of six storage nodes. What happens to the next commit?
 #
 # - **a** it waits until they're back
 # - **b** it's confirmed as usual
@@ -91,10 +91,8 @@ lab.predict("04.1", choice)
 # %% [markdown]
 # ### 04.1 Commit during an AZ outage
 #
-# 1. Take the AZ down: `lab.fault("az", "us-west-2c")`.
-# 2. Insert measurement **1** in the background, as above, and wait for its commit.
-#
-# Leave the AZ down.
+# Test that with measurement **1**. `lab.fault("az", "us-west-2...")` takes an AZ down. You want to test only the storage,
+# so look at the map, and choose an AZ whose outage leaves both instances running. Insert as above, and leave the AZ down.
 
 # %% exercise="04.1"
 ### BEGIN SOLUTION
@@ -131,9 +129,12 @@ lab.predict("04.2", choice)
 # %% [markdown]
 # ### 04.2 Lose a third node
 #
-# 1. Kill a node: `lab.fault("storage-node", "a2", cluster="weather")`.
-# 2. Insert measurement **2** in the background, and wait for its commit.
-# 3. Then read through both endpoints: `print(lab.query(WRITER, READ))`, and the same with `READER`.
+# A colleague says: "Perhaps reads work with three nodes, but surely they hang behind a commit that is stuck." Put
+# these steps into the order that tests her claim:
+#
+# - Read through both endpoints: `print(lab.query(WRITER, READ))`, and the same with `READER`.
+# - Insert measurement **2** in the background, and wait for its commit.
+# - Kill a node: `lab.fault("storage-node", "a2", cluster="weather")`.
 #
 # Leave the node down for now.
 
@@ -647,7 +648,7 @@ lab.restore_storage(WRITER)
 storage.probe()
 
 # %% [markdown]
-# **Predict.** Only two nodes are left, so the read quorum is lost, too. What happens to a query for rows in the
+# **Predict.** So many nodes have failed that the read quorum is lost, too. What happens to a query for rows in the
 # reader's cache?
 #
 # - **a** it fails with an error
@@ -664,18 +665,19 @@ lab.predict("04.10", choice)
 # %% [markdown]
 # ### 04.10 Remove the nodes one by one
 #
-# Choose any four of `a1`, `a2`, `b1`, `b2`, `c1` and `c2`. For each in turn:
+# 1. Kill just enough nodes to lose the **write** quorum, and call `storage.probe()`.
+# 2. Kill just enough more to lose the **read** quorum, and probe again.
 #
-# 1. Kill it: `lab.fault("storage-node", node, cluster="weather")`.
-# 2. Call `storage.probe()`.
-#
-# Watch the map meanwhile. The cell's last line brings the nodes back.
+# The nodes are `a1`, `a2`, `b1`, `b2`, `c1` and `c2`. To kill one, call `lab.fault("storage-node", node, cluster="weather")`.
+# The cell's last line brings them back.
 
 # %% exercise="04.10"
 ### BEGIN SOLUTION
-for node in ["a1", "b1", "c1", "a2"]:
+for node in ["a1", "b1", "c1"]:
     lab.fault("storage-node", node, cluster="weather")
-    storage.probe()
+storage.probe()
+lab.fault("storage-node", "a2", cluster="weather")
+storage.probe()
 ### END SOLUTION
 lab.restore_storage(WRITER)
 
@@ -683,7 +685,7 @@ lab.restore_storage(WRITER)
 lab.check("04.10")
 
 # %% [markdown]
-# Commits stopped at the third failure, whichever nodes you chose. Queries never did.
+# Commits stop at the third failure, whichever nodes you choose. Queries never did.
 #
 # **The lab can't show a read that waits for storage.** Its instances keep all pages in their own files, so they'd
 # answer with no nodes at all. On AWS, a page that isn't in the cache has to come from a storage node [2.34]. AWS
@@ -709,11 +711,10 @@ lab.predict("04.11", choice)
 # %% [markdown]
 # ### 04.11 Fail over without a read quorum
 #
-# The cell begins by killing four nodes. Add three steps, and call `storage.probe()` after each:
+# The cell begins by killing four nodes. Crash the writer with `lab.fault("instance", weather.writer())`, and probe.
 #
-# 1. Crash the writer: `lab.fault("instance", weather.writer())`.
-# 2. Bring back one node, as in `lab.fault("storage-node", "a1", "undo", "weather")`.
-# 3. Bring back another.
+# Then find out how many nodes a new writer needs to **start**, and how many it needs to **commit**. Decide how many to
+# bring back at a time, and when to probe. To bring one back, call `lab.fault("storage-node", "a1", "undo", "weather")`.
 
 # %% exercise="04.11"
 for node in ["a1", "a2", "b1", "c1"]:

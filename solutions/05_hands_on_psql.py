@@ -535,8 +535,8 @@ lab.reveal("05.11")
 # ### 05.11 Survive a failover
 #
 # This version retries, and waits longer each time (**backoff**). But it only catches the error of an insert on a reader.
-# Make it store **every number exactly once**. After the failover, the drill breaks the connection once more. Run the cell
-# after each step:
+# Make it store **every number exactly once**. After the failover, the drill breaks the connection, and then
+# briefly sends it to a reader. Run the cell after each step:
 #
 # 1. **Reconnect.** A connection that breaks or can't be opened raises `psycopg.OperationalError`. Catch both errors,
 #    with `except (A, B)`. Before an insert, connect again if `session.closed` is true.

@@ -657,7 +657,8 @@ lab.check("08.8")
 # ## 6 · Retry safely
 #
 # The next program stores payments numbered 1, 2, 3, and so on. Its first line, `%%drill`, runs it in a **drill**. The
-# lab cuts its connection, crashes the writer during a commit, and then cuts more connections at random.
+# lab cuts its connection, crashes the writer during a commit, and then cuts more connections at random. At the end, the
+# cluster fails over again, while DNS still points to the old writer.
 #
 # **Predict.** At first, the program doesn't retry anything. What happens when its connection is cut?
 #

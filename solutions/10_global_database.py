@@ -560,7 +560,6 @@ MILLION_WRITES = 300  # in a month, which has 730 hours
 # ### 10.7 Price the secondary, and switch back
 #
 # 1. Set `headless` to the secondary's monthly cost in dollars without an instance, and `full` to its cost with one.
-#    Check them before you add step 2, which each correction would repeat.
 # 2. Switch over to `oregon`, as you did before. It will fail. Read the error, and add what's missing.
 
 # %% exercise="10.7"

@@ -194,8 +194,9 @@ lab.check("12.2")
 # %% [markdown]
 # That's the usual way to recover from a mistake: restore to a separate cluster, and copy back what's missing. There's
 # no downtime. For a large table, use `copy`, as shown under "Commands to use at work".
-#
-# ## 3 · Final snapshots
+
+# %% [markdown]
+# ## 3 · Backups that last
 #
 # You no longer need `library-friday`, and its instance costs money. But the auditors want to see Friday's data **in two
 # years**.
@@ -216,11 +217,14 @@ choice = "b"
 lab.predict("12.3", choice)
 
 # %% [markdown]
-# ### 12.3 Delete with a final snapshot
+# ### 12.3 Keep Friday's data
 #
-# Delete `library-friday`, and keep a final snapshot named `friday-evidence`. `friday.delete(...)` deletes the instance,
-# and then passes your argument to `delete_db_cluster`. That call takes either `SkipFinalSnapshot=True` or
-# `FinalDBSnapshotIdentifier="..."`.
+# Stop paying for the instance, and keep Friday's data for the auditors. Only one of these calls does both for two
+# years. (`friday.delete` deletes the instance, and then passes its arguments to `delete_db_cluster`.)
+#
+# - `rds.stop_db_cluster(DBClusterIdentifier="library-friday")`
+# - `friday.delete(SkipFinalSnapshot=True, DeleteAutomatedBackups=False)`
+# - `friday.delete(FinalDBSnapshotIdentifier="friday-evidence")`
 
 # %% exercise="12.3"
 ### BEGIN SOLUTION
@@ -233,9 +237,11 @@ for item in rds.describe_db_cluster_snapshots(SnapshotType="manual")["DBClusterS
 lab.check("12.3")
 
 # %% [markdown]
-# Automated backups are deleted with their cluster, unless you pass `DeleteAutomatedBackups=False`. Manual snapshots
+# Automated backups are deleted with their cluster, unless you pass `DeleteAutomatedBackups=False`. Even then,
+# they expire with the retention period. A stopped cluster starts again after 7 days [1.28]. Only manual snapshots
 # stay, and are billed, until someone deletes them [11.5]. In production, always take a final snapshot.
-#
+
+# %% [markdown]
 # ## 4 · What snapshots cost
 #
 # The library's director now wants a snapshot **every night**, each kept for **a year**. The volume holds 200 GB, and 1
@@ -319,11 +325,14 @@ lab.predict("12.5", choice)
 # %% [markdown]
 # ### 12.5 Update a clone
 #
-# 1. Clone `library` as `library-try`. Use the restore call, but replace `RestoreToTime` with
-#    `RestoreType="copy-on-write"` and `UseLatestRestorableTime=True`. Then add an instance.
-# 2. Set `fresh` to `volume_mb(clone)`.
-# 3. **On the clone**, run `update catalogue set text = upper(text) where number <= 2000`. That's 10% of the rows.
-# 4. Set `changed` to `volume_mb(clone)`.
+# The developer's statement is `update catalogue set text = upper(text) where number <= 2000`, which changes 10% of the
+# rows. Try it without touching production, and pay for as little storage as possible.
+#
+# Create `library-try` with the restore call. Replace `RestoreToTime` with `UseLatestRestorableTime=True`, and choose a
+# `RestoreType`: `"full-copy"` or `"copy-on-write"`. In Python, that cluster is `clone`.
+#
+# Use `volume_mb` to find out what the test costs. Set `fresh` to the new cluster's size before the update, and `changed`
+# to its size afterward.
 
 # %% exercise="12.5"
 fresh, changed = ..., ...
@@ -386,14 +395,16 @@ lab.predict("12.6", choice)
 # %% [markdown]
 # ### 12.6 Move to a customer managed key
 #
-# The next cell creates a key in **KMS**, AWS's Key Management Service. Then do this in the answer cell:
+# The next cell creates `key` in **KMS**, AWS's Key Management Service. Your account also has the key `"alias/aws/rds"`,
+# which AWS manages. Get all loans into a working cluster `library-own`, under the key that satisfies the auditor.
 #
-# 1. Take a snapshot of `library`, named `library-move`. `rds.create_db_cluster_snapshot` takes `DBClusterIdentifier`
-#    and `DBClusterSnapshotIdentifier`.
-# 2. Wait for it: `rds.get_waiter("db_cluster_snapshot_available").wait(DBClusterSnapshotIdentifier=...)`.
-# 3. Restore it as `library-own`. `rds.restore_db_cluster_from_snapshot` takes `DBClusterIdentifier`,
-#    `SnapshotIdentifier`, `Engine="aurora-postgresql"` and `KmsKeyId`.
-# 4. Add an instance with `moved.add_instance()`, and count the loans.
+# Arrange these calls, and decide which one needs `KmsKeyId=...`. Name the snapshot `library-move`.
+#
+# - `moved.add_instance()`
+# - `rds.create_db_cluster_snapshot`, with `DBClusterIdentifier` and `DBClusterSnapshotIdentifier`
+# - `rds.get_waiter("db_cluster_snapshot_available").wait(DBClusterSnapshotIdentifier=...)`
+# - `rds.restore_db_cluster_from_snapshot`, with `DBClusterIdentifier`, `SnapshotIdentifier` and
+#   `Engine="aurora-postgresql"`
 
 # %%
 kms = boto3.client("kms")

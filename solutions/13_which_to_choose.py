@@ -120,13 +120,17 @@ lab.reveal("13.1")
 # %% [markdown]
 # ### 13.1 Fix the table
 #
-# The four lines in the answer cell are wrong or outdated. Add or remove candidates to match these facts:
-#
-# - DSQL has had foreign keys since August 2026 [10.20].
-# - Aurora can pause with either engine [5.2], but not as a Global Database [5.18]. For an idle DSQL cluster, you pay
-#   only for storage [10.34].
-# - Only Aurora MySQL has Backtrack [11.10], and not as a Global Database [9.14].
-# - Both engines support Global Database [12.10].
+# The four lines in the answer cell are wrong or outdated. Decide which of the features below really meet a requirement,
+# and correct the lines. "Scale to zero" means that you stop paying for compute without doing anything.
+
+# %% [markdown]
+# - A Multi-AZ standby is in another AZ of the same Region [4.1].
+# - A serverless instance of either engine can pause [5.2], but not in a Global Database [5.18].
+# - A restore always creates a new cluster [11.3].
+# - An idle DSQL cluster costs only storage [10.34].
+# - Backtrack is Aurora MySQL's, and isn't offered in a Global Database [9.14].
+# - DSQL gained foreign keys in August 2026 [10.20].
+# - You can stop an RDS instance by hand.
 
 # %% exercise="13.1"
 can = CORRECT_LINES | {

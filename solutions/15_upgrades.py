@@ -125,7 +125,8 @@ for hour, parcels in depot.query(parcels_by_hour):
 # %% [markdown]
 # ### 15.1 Move the maintenance window
 #
-# Nobody has tested that upgrade, so cancel it. Then move the window to a time when maintenance interrupts nobody.
+# Nobody has tested that upgrade, so cancel it. Then move the window to a time when maintenance interrupts nobody, in winter
+# and in summer.
 #
 # Use `rds.modify_db_cluster` for both. To cancel a pending change, request the current value with
 # `ApplyImmediately=True` [16.20]. A window has the form `PreferredMaintenanceWindow="tue:08:00-tue:08:30"`, in UTC.

@@ -102,7 +102,6 @@ lab.reveal("16.1")
 # For each incident, the check asks three questions:
 #
 # 1. **Did you find the cause?** Put the wait event and the program in `cause_1`, as in `"XactSync", "loyalty"`.
-#    Check this before you add a fix, which each correction would repeat.
 # 2. **Does the fix work?** The lookups need an index on `orders`. `pizza.query("...")` runs SQL as the tables' owner.
 # 3. **Did it disrupt other clients?** The tills must be able to insert into `orders` at all times, **even while you
 #    build the index**.

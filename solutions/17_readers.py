@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "17"
 #     title: Replica lag and stale reads
-#     minutes: 60
+#     minutes: 45
 #     objectives:
 #       - decide which reads can go to a reader, and which can't
 #       - route reads to readers in SQLAlchemy, without making decisions on stale data
@@ -32,9 +32,9 @@
 # %% [markdown] tags=["instructor"]
 # | exercise | 17.1 | 17.2 | 17.3 | 17.4 | 17.5 | 17.6 |
 # |---|---|---|---|---|---|---|
-# | minutes | 13 | 17 | 12 | 14 | 14 | 9 |
+# | minutes | 9 | 17 | 10 | 11 | 11 | 9 |
 #
-# 17.2 and 17.6 are optional, and aren't part of the 60 minutes.
+# 17.2 and 17.6 are optional, and aren't part of the 45 minutes.
 
 # %%
 import os
@@ -278,9 +278,12 @@ lab.reveal("17.3")
 # %% [markdown]
 # ### 17.3 Reject the lower bids
 #
-# Change `bid` so that it rejects Bo's lower bids. The catalog must still come from a reader.
+# `bid` must reject Bo's lower bids, even while the readers are seconds behind. The catalog must still come from a reader.
+# Three colleagues each have a fix. Choose the one that meets both requirements, and try it:
 #
-# `Session(engine)` opens a session that sends every statement to one engine.
+# - "Call `time.sleep(0.1)` before you read the highest bid. That's five times the lag."
+# - "Make `Routed.get_bind` always return `ON_WRITER`."
+# - "In `bid`, use a plain `Session(engine)`, which sends every statement to one engine."
 
 
 # %% exercise="17.3"
@@ -360,7 +363,8 @@ lab.reveal("17.4")
 # session has a `backend_xmin` in its instance's `pg_stat_activity`.
 #
 # Run SQL with `lab.query(host, "...")`. An instance's host name is
-# `hammer.instances()["hammer-..."]["Endpoint"]["Address"]`.
+# `hammer.instances()["hammer-..."]["Endpoint"]["Address"]`. Use the answer cell to look at the sessions first. When you've
+# ended one, run the cell below it, which vacuums again.
 
 # %% exercise="17.4"
 ### BEGIN SOLUTION
@@ -369,6 +373,8 @@ terminate = """select pg_terminate_backend(pid) from pg_stat_activity
   where state = 'idle in transaction' and backend_xmin is not null"""
 lab.query(host, terminate)
 ### END SOLUTION
+
+# %%
 auction.update_and_vacuum()
 
 # %% check="17.4"
@@ -418,10 +424,12 @@ lab.reveal("17.5")
 # ### 17.5 Route the visitors elsewhere
 #
 # A **custom endpoint** routes connections to the instances that you choose [3.15]. Create one that keeps the visitors
-# on readers, but away from the report. Put its host name in `VISITORS`.
+# on readers, but away from the report. On busy days, auto scaling adds readers, and those have to serve visitors, too.
+# Put the endpoint's host name in `VISITORS`.
 #
 # `rds.create_db_cluster_endpoint` takes `DBClusterIdentifier`, any name as `DBClusterEndpointIdentifier`,
-# `EndpointType="READER"` and `ExcludedMembers=[...]`. Its response has the host name under `"Endpoint"`.
+# `EndpointType="READER"`, and one of two lists: `StaticMembers` names the instances to use, and `ExcludedMembers` those
+# to leave out. Its response has the host name under `"Endpoint"`.
 
 # %% exercise="17.5"
 VISITORS = READER

@@ -74,7 +74,7 @@ lab.predict("19.1", choice)
 # | field | value |
 # |---|---|
 # | Engine type | Aurora (PostgreSQL Compatible) |
-# | DB instance size | Dev/Test |
+# | DB instance size | **Dev/Test** (the form proposes Production) |
 # | DB cluster identifier | `museum` |
 # | Master username | `postgres` |
 # | Master password (and confirmation) | `open-daily-19` |
@@ -342,8 +342,10 @@ lab.check("19.6")
 # cluster endpoint with psycopg, and stores 20 orders a second.
 #
 # The lab's `%%drill` starts the program, fails `museum` over to a random reader, and plots what the program stored. If
-# the program survives that, the drill breaks its connection once more.
-#
+# the program survives that, the drill breaks its connection once more. Then it fails over again, and for a few seconds
+# the endpoint still leads to the old writer, which is now a reader.
+
+# %% [markdown]
 # **Predict.** What does this program do when the cluster fails over?
 #
 # - **a** it pauses, and then continues on the new writer
@@ -477,12 +479,15 @@ lab.predict("19.7", choice)
 # %% [markdown]
 # ### 19.7 Delete everything
 #
-# Use **Actions** > **Delete** three times. Record **each** action before you start the next, because the banner shows
-# only the latest. Run the answer cell at the end.
+# Decide on the order before you click, because a deletion can't be taken back: deleting the two instances must **cause
+# no failover**. Which one has to go first? The **Role** column helps.
 #
-# 1. Delete both instances, in an order that **causes no failover**. The **Role** column helps.
+# 1. Delete both instances in that order, with **Actions** > **Delete**.
 # 2. When both are gone, delete the cluster. Leave the form's options as they are. (On AWS, read each form: the console
 #    may delete the cluster with its last instance [1.35].)
+#
+# Record **each** action before you start the next, because the banner shows only the latest. Run the answer cell at the
+# end.
 
 # %% exercise="19.7" language="bash"
 # ### BEGIN SOLUTION

@@ -5,10 +5,10 @@ the check runs, and puts the old names back into the card.
 
 Some checks need no row, because they skip a step whose variable or table is missing. Old notebooks rely on that:
 
-    01.1               orders 1 to 20 were taken before the exercise
+    01.1               orders 1 to 20 were taken before the exercise; no `missing_in_copy`
     02.2               no `ENDPOINTS`, and so no hosts to choose
     02.6               no `setups`
-    03.8               no stale read is noted
+    03.8               no stale read is noted; no `lobby_host`
     04.4, 04.5, 04.6   no random cases
     05.10, 19.7        no `final_writer`
     06.4               no `TIERS`, and so no `tier`
@@ -25,6 +25,7 @@ Some checks need no row, because they skip a step whose variable or table is mis
     13.5, 13.6         fewer tables, and no checksum in `diary`
     14.7               no `secret_calls`
     15.4               an abandoned green cluster costs no point
+    17.5               a static list is enough
     20.5, 20.6         no table `gift_cards`
     18.4               the SQL is in `query`, and not in the output
 """

@@ -72,6 +72,7 @@ from aurora_lab.course.real_aws.session import open_aws_session
 from aurora_lab.course.records.lesson_record import InvalidEvidenceError, LessonRecord, to_json_evidence
 from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.course.records.replay_record import ReplayRecord
+from aurora_lab.course.records.run_journal import read_journal
 from aurora_lab.course.region_view import DNS_TTL_SECONDS
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.drill import build_drill_magic
@@ -349,7 +350,6 @@ class Lab(LabHelpers, MySqlHelpers):
     def _inject_fault(
         self, kind: str, name: str, action: str | None = None, cluster: str | None = None
     ) -> Card:
-        self._cell_log.record_fault(kind, name)
         return inject_fault(self._home, kind, name, action, cluster)
 
     @_card_instead_of_error
@@ -683,6 +683,10 @@ class Lab(LabHelpers, MySqlHelpers):
                 for mark, following in pairwise(marks)
             ),
             failures=failures,
+            will_undo=any(
+                (run.role, run.exercise) == ("answer", exercise) and run.changes_region
+                for run in read_journal(self._home, exercise.partition(".")[0])
+            ),
         )
 
     def _can_set_up(self, exercise: str) -> bool:

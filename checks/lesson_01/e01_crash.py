@@ -12,13 +12,13 @@ from .common import (
     event_times,
     fetch_orders,
     has_connected_since,
-    query_code,
     read_downtime,
     require_all_orders,
     time_range,
 )
 
 SHUTDOWN_EVENT = "DB instance shutdown."
+LOST_IN_COPY = 3
 LAST_OPENING_ORDER = 20
 """The crash must come after this order. Those up to it may have been taken before the exercise."""
 
@@ -31,24 +31,25 @@ CRASH_ADVICE = 'Take the orders with `fault="instance bakery-1"`, which crashes 
     hints=[
         "The client has 200 confirmations. Which SQL function tells you how many rows the table has?",
         "`count(*)` counts the orders in the table. Subtract that from 200, inside the SQL.",
-        'Almost the whole answer:\nmissing = lab.query(cluster_endpoint, "select 200 - ... from orders")',
+        'Almost the whole answer:\nsql = "select 200 - ... from orders"',
     ],
     wrong={
-        "constant": Wrong(
-            "missing = 0\n",
-            "Get the number from the database: run your count with `lab.query`.",
+        "always-zero": Wrong(
+            'sql = "select count(*) from orders where id is null"\n',
+            "Your query wouldn't notice a lost order. A lost order leaves no row behind, so count the rows that are "
+            "there, and compare that with 200.",
         ),
         "other-count": Wrong(
-            query_code("select count(*) from orders where id <= 200", "missing"),
+            'sql = "select count(*) from orders where id <= 200"\n',
             "The missing orders are the 200 that were confirmed, minus those that the table has. Subtract "
             "inside the SQL.",
         ),
-        "query-text": Wrong(
-            'missing = "select 200 - count(*) from orders"\n',
-            "Pass the SQL to `lab.query(cluster_endpoint, ...)`, and store what that returns.",
+        "not-a-count": Wrong(
+            'sql = "select id from orders"\n',
+            "Your query has to return a single row with a single number. `count(*)` turns many rows into one.",
         ),
     },
-    variables=("wait", "missing"),
+    variables=("wait", "missing", "missing_in_copy"),
     prediction=Prediction(
         "abc",
         "c",
@@ -96,7 +97,14 @@ def check_crash(region: RegionView, evidence: Evidence) -> Passed:
             CRASH_ADVICE,
         )
     if str(need(evidence, "missing")).strip().lower().startswith("select"):
-        raise Mistake("query-text", "`missing` holds the text of a query.", "The query's result.")
+        raise Mistake(
+            "query-text",
+            "`missing` holds the text of a query.",
+            "The query's result.",
+            "Pass the SQL to `lab.query(cluster_endpoint, ...)`, and store what that returns.",
+        )
+    if isinstance(rows := evidence["missing"], list) and len(rows) != 1:
+        raise Mistake("not-a-count", f"Your query returned {len(rows)} rows.", "One number.")
     missing = read_number(evidence, "missing")
     if missing != LAST_ORDER - FIRST_ORDER + 1 - len(orders):
         raise Mistake(
@@ -106,7 +114,16 @@ def check_crash(region: RegionView, evidence: Evidence) -> Passed:
         )
     if not has_connected_since(region, cluster, until):
         raise Mistake(
-            "constant", "Your latest answer didn't query the database.", "A query that counts the orders."
+            "constant",
+            "Nobody has queried the database since the crash.",
+            "A query that counts the orders.",
+            "Get the number from the database, with `lab.query`.",
+        )
+    if "missing_in_copy" in evidence and (found := read_number(evidence, "missing_in_copy")) != LOST_IN_COPY:
+        raise Mistake(
+            "always-zero",
+            f"The copy lacks {LOST_IN_COPY} orders, but your query returned {found:g} for it.",
+            "The number of missing orders, for both tables.",
         )
     orders_after = sum(order.taken_at > recovered_at for order in orders.values())
     return Passed(

@@ -1,3 +1,4 @@
+from aurora_lab.compat.old_notebooks import EDITION_EVIDENCE
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
@@ -8,8 +9,9 @@ FREE_AFTER_TWO_RUNS = 480
 """There are 500 seats. The experiment sells ten, and the answer sells ten more."""
 
 
-def _sell_code(write_host: str, read_host: str) -> str:
-    return f"write_host = {write_host}\nread_host = {read_host}\nsell_seats(write_host, read_host)\n"
+def _sell_code(write_host: str, read_host: str, lobby_host: str = "reader_endpoint") -> str:
+    hosts = f"write_host = {write_host}\nread_host = {read_host}\nlobby_host = {lobby_host}\n"
+    return f"{hosts}sell_seats(write_host, read_host)\n"
 
 
 @exercise(
@@ -18,8 +20,9 @@ def _sell_code(write_host: str, read_host: str) -> str:
     needs=(),
     hints=[
         "Which instance accepts writes? And which instance is never behind?",
-        "It's the writer in both cases. One endpoint points to it, even after a failover.",
-        "Almost the whole answer:\nwrite_host = cluster_endpoint\nread_host = ...",
+        "It's the writer in both cases. One endpoint points to it, even after a failover. Does anybody in the lobby "
+        "notice a few milliseconds of lag?",
+        "Almost the whole answer:\nwrite_host = cluster_endpoint\nread_host = ...\nlobby_host = ...",
     ],
     wrong={
         "refused": Wrong(
@@ -35,13 +38,18 @@ def _sell_code(write_host: str, read_host: str) -> str:
             _sell_code("cluster_endpoint", "instance_endpoint(tickets.writer())"),
             "An instance endpoint stays with its instance, which may be a reader after the next failover [3.3].",
         ),
+        "lobby": Wrong(
+            _sell_code("cluster_endpoint", "cluster_endpoint", "cluster_endpoint"),
+            "Nobody decides anything from a screen in the lobby, so it may be a moment behind. Give it the endpoint "
+            "that keeps its queries away from the writer, even after a failover.",
+        ),
         "not-sold": Wrong(
-            "write_host = read_host = cluster_endpoint\n",
-            "Both hosts are right. Keep the cell's last line, `sell_seats(write_host, read_host)`, and read what it "
+            "write_host = read_host = cluster_endpoint\nlobby_host = reader_endpoint\n",
+            "The hosts are right. Keep the cell's last line, `sell_seats(write_host, read_host)`, and read what it "
             "prints.",
         ),
     },
-    variables=("write_host", "read_host"),
+    variables=("write_host", "read_host", "lobby_host"),
     prediction=Prediction(
         "abc",
         "b",
@@ -76,6 +84,12 @@ def check_fresh_reads(region: RegionView, evidence: Evidence) -> Passed:
                 describe_variable(variable, host),
                 expected,
                 "The host names are in variables, so write a variable's name without quotes.",
+            )
+    if "lobby_host" in evidence or not evidence.get(EDITION_EVIDENCE):
+        lobby_host = read_string(evidence, "lobby_host").lower()
+        if lobby_host != cluster["ReaderEndpoint"]:
+            raise Mistake(
+                "lobby", describe_variable("lobby_host", lobby_host), "An endpoint for the readers."
             )
     ((free,),) = query_instance(region, writer, DATABASE, "select min(free) from seats")
     if free is None or free > FREE_AFTER_TWO_RUNS:

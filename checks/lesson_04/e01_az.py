@@ -28,7 +28,7 @@ _SEND_MEASUREMENT = "commit = lab.run_in_background(WRITER, INSERT, 1)\ncommit.p
         ),
         "no-fault": Wrong(
             _SEND_MEASUREMENT,
-            "All six nodes were up when you sent it. Start your answer by taking the AZ down.",
+            "All six nodes were up when you sent it. Add a first line that takes the AZ down.",
         ),
         "one-node": Wrong(
             'lab.fault("storage-node", "c1")\n' + _SEND_MEASUREMENT,

@@ -13,7 +13,7 @@ from .common import (
     storage_history,
 )
 
-REQUIRED_COUNTS = {5, 4, 3, 2}
+REQUIRED_COUNTS = {3, 2}
 """The numbers of storage nodes with which the learner has to probe."""
 
 
@@ -22,26 +22,27 @@ REQUIRED_COUNTS = {5, 4, 3, 2}
     "Remove the nodes one by one",
     cell_seconds=90,
     hints=[
-        "It's the same two steps four times: kill a node, and probe.",
-        "Loop over a list of four nodes. Both calls belong inside the loop.",
+        "The write quorum is four of six nodes, and the read quorum is three. How many are one too few?",
+        "Probe once with three nodes left, and once with two.",
         "Fill in the rest:\n"
         'for node in ["a1", "b1", ...]:\n'
         '    lab.fault("storage-node", node, cluster="weather")\n'
-        "    ...",
+        "storage.probe()\n"
+        "... one more node, and another probe",
     ],
     wrong={
         "no-probe": Wrong(
             node_fault_code("a1", "b1", "c1", "a2") + RESTORE_CODE,
-            "Kill a node, call `storage.probe()`, and repeat. Leave each node down until you've killed all four.",
+            "Call `storage.probe()` while the nodes are down, above the line that brings them back.",
         ),
         "stopped-early": Wrong(
             node_fault_code("a1") + PROBE_CODE + RESTORE_CODE,
-            "Keep going until only two are left. That takes four different nodes, with a probe after each.",
+            "A quorum is lost only when fewer nodes are left than it needs: four for writes, and three for reads.",
         ),
         "skipped-a-step": Wrong(
             node_fault_code("a1", "b1", "c1", "a2") + PROBE_CODE + RESTORE_CODE,
-            "To see which node makes the difference, kill one at a time, and probe after each. In a loop, "
-            "`storage.probe()` has to be indented, too.",
+            "You skipped one of the two states. Three nodes are too few for a commit, but are still a read quorum. "
+            "Probe with three, and then with two.",
         ),
     },
     prediction=Prediction(
@@ -56,15 +57,15 @@ REQUIRED_COUNTS = {5, 4, 3, 2}
     ),
 )
 def check_nodes_removed(region: RegionView, _evidence: Evidence) -> Passed:
-    """Check that, in one outage, a commit and a read were tried with five, four, three and two nodes."""
+    """Check that, in one outage, a commit and a read were tried with three and with two nodes."""
     require_cluster(region, CLUSTER)
     history = storage_history(region)
     probes = probed_node_counts(region, history, list_outages(history))
     if any(counts >= REQUIRED_COUNTS for counts in probes):
-        return Passed("You tried a commit and a read with 5, 4, 3 and 2 storage nodes.")
+        return Passed("You tried a commit and a read with 3 storage nodes, and with 2.")
     latest = probes[-1] if probes else set()
     seen = f"The last time that storage nodes were down, {describe_probes(latest)}."
-    expected = "A probe each with 5, 4, 3 and 2 nodes up."
+    expected = "A probe just below the write quorum, and one just below the read quorum."
     if not latest:
         raise Mistake("no-probe", seen, expected)
     if min(latest) > min(REQUIRED_COUNTS):

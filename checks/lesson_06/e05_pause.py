@@ -21,7 +21,7 @@ _ALLOW_PAUSE = set_range_code(0, 16)
 _WAIT = "app.wait_until_paused()\n"
 _WRONG_LOGIN = 'login_result = try_login("wrong")\n'
 _RIGHT_LOGIN = 'login_result = try_login("gang-way-16")\n'
-_RETRY_ADVICE = 'Run `app.wait_until_paused()`, and then `login_result = try_login("wrong")`.'
+_RETRY_ADVICE = 'In your answer, put `app.wait_until_paused()` before `login_result = try_login("wrong")`.'
 
 
 @exercise(
@@ -42,7 +42,7 @@ _RETRY_ADVICE = 'Run `app.wait_until_paused()`, and then `login_result = try_log
         ),
         "skipped-login": Wrong(
             _ALLOW_PAUSE + _WAIT + 'login_result = "password authentication failed"\n',
-            'The cluster stays paused until a client connects. Run `login_result = try_login("wrong")`.',
+            'The cluster stays paused until a client connects. Add `login_result = try_login("wrong")`.',
         ),
         "let-in": Wrong(_ALLOW_PAUSE + _WAIT + _RIGHT_LOGIN, f"That was the right password. {_RETRY_ADVICE}"),
         "already-awake": Wrong(
@@ -51,7 +51,7 @@ _RETRY_ADVICE = 'Run `app.wait_until_paused()`, and then `login_result = try_log
         ),
         "no-snapshot": Wrong(
             _ALLOW_PAUSE + _WAIT + _WRONG_LOGIN,
-            "Step 2 is missing. Run `app.wait_until_paused()`, and take the snapshot while the cluster is paused.",
+            "Step 2 is missing. Add `app.wait_until_paused()`, and take the snapshot while the cluster is paused.",
         ),
         "snapshot-awake": Wrong(
             _ALLOW_PAUSE

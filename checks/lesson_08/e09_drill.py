@@ -4,7 +4,15 @@ from datetime import UTC
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import DRILL_DATABASE, StoppedWriting, require_available_writer, require_cluster, verify_drill
+from ..common import (
+    DRILL_DATABASE,
+    STALE_DNS_CAUSE,
+    StoppedWriting,
+    require_available_writer,
+    require_cluster,
+    require_survival,
+    verify_drill,
+)
 from .common import CLUSTER, completed_failovers
 
 DRILL_MAGIC_LINE = "%%drill toll cut crash"
@@ -95,6 +103,10 @@ for number in itertools.count(1):
             "The table correctly rejected a duplicate, but the program got that as an error. Add `on conflict do "
             "nothing` to the `insert`.",
         ),
+        "read-only": Wrong(
+            _drill_program_code(_KEYED_COLUMNS, f"{_INSERT} on conflict do nothing", _SLEEP_BEFORE_RETRY),
+            f"{STALE_DNS_CAUSE} A later attempt reaches the new writer, so retry after this error, too.",
+        ),
         "not-each-time": Wrong(
             _drill_program_code(_KEYED_COLUMNS, f"{_INSERT} on conflict do nothing", _RETRY_ONCE),
             "A retry can fail too. Keep retrying the payment until it succeeds.",
@@ -121,7 +133,7 @@ for number in itertools.count(1):
 def check_drill(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that each payment was stored exactly once, despite a lost reply and broken connections."""
     try:
-        return verify_drill(region, DRILL_MAGIC_LINE, "payment")
+        passed = verify_drill(region, DRILL_MAGIC_LINE, "payment")
     except Mistake as mistake:
         if mistake.name in ("stopped", "twice") and len(numbers := _stored_numbers(region)) == 1:
             raise Mistake(
@@ -130,6 +142,8 @@ def check_drill(region: RegionView, _evidence: Evidence) -> Passed:
         if isinstance(mistake, StoppedWriting) and mistake.had_failover and _has_rejected_duplicate(region):
             raise Mistake("refused", mistake.seen, mistake.expected) from None
         raise
+    require_survival(region, CLUSTER, had_failover=False)
+    return passed
 
 
 def _stored_numbers(region: RegionView) -> list[object]:

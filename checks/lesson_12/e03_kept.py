@@ -13,11 +13,11 @@ FINAL_SNAPSHOT = "friday-evidence"
 
 @exercise(
     "12.3",
-    "Delete with a final snapshot",
+    "Keep Friday's data",
     needs=("12.1",),
     hints=[
-        "A single call does both: it deletes the cluster, and says what to keep.",
-        "`friday.delete(...)` passes its arguments on to `delete_db_cluster`. Which of the two keeps the data?",
+        "How long does each of the three last? The library's retention period is one day.",
+        "A stopped cluster starts again after a week, and automated backups expire. A manual snapshot doesn't.",
         "Almost the whole answer: `friday.delete(FinalDBSnapshotIdentifier=...)`",
     ],
     wrong={
@@ -38,7 +38,8 @@ lab.cluster("library-gone").wait_until_available()
         ),
         "nothing-left": Wrong(
             delete_cluster_code("friday"),
-            ("That snapshot doesn't exist. Delete the cluster with a final snapshot."),
+            "Automated backups expire with the retention period, even if you keep them [11.5]. Only a manual snapshot "
+            "lasts for two years.",
         ),
         "other-cluster": Wrong(
             create_snapshot_code("friday-evidence", "library") + delete_cluster_code("friday"),
@@ -82,10 +83,10 @@ def check_final_snapshot(region: RegionView, _evidence: Evidence) -> Passed:
             "not-deleted",
             f"`{RESTORED_CLUSTER}` is {cluster['Status']}, and there is no snapshot `{FINAL_SNAPSHOT}`.",
             expected,
-            (
-                "Call `friday.delete` with the name of the final snapshot. That also works if the cluster's instance "
-                "has already been deleted."
-            ),
+            "A stopped cluster starts again by itself after 7 days [1.28], and then you pay for its instance again."
+            if cluster["Status"] in ("stopping", "stopped")
+            else "Call `friday.delete` with the name of the final snapshot. That also works if the cluster's instance "
+            "has already been deleted.",
         )
     new_name = region.find_renamed_cluster(RESTORED_CLUSTER)
     renamed = region.cluster(new_name) if new_name else None

@@ -72,7 +72,7 @@ def check_customer_managed_key(region: RegionView, evidence: Evidence) -> Passed
     cluster = require_cluster(
         region,
         CUSTOMER_KEY_CLUSTER,
-        f"The third call creates it: `restore_db_cluster_from_snapshot`, as `{CUSTOMER_KEY_CLUSTER}`.",
+        f"`restore_db_cluster_from_snapshot` creates it. Name it `{CUSTOMER_KEY_CLUSTER}`.",
     )
     _require_learner_key(cluster, evidence)
     loans = loan_times(region, cluster)

@@ -30,7 +30,7 @@ def _feature_table_code(unfixed_line: str) -> str:
     "13.1",
     "Fix the table",
     hints=[
-        "There's one fact for each of the four lines, in the same order. Which candidates is each one about?",
+        "Take one line at a time, and ask for each name in `CANDIDATES` whether it meets that requirement by itself.",
         "Three of the lines leave out candidates, and one has an extra name. `CANDIDATES` says what the names mean.",
         "Every candidate has foreign keys. Both single-Region Aurora engines and DSQL scale to zero. Only one "
         "candidate can rewind in place. Every candidate with two Regions survives a Region outage.",

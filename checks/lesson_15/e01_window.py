@@ -12,6 +12,7 @@ from .common import (
     query_writer,
 )
 
+UTC_OFFSETS = {"winter": -8, "summer": -7}
 MAX_QUIET_SHARE = 0.1
 """An hour is quiet if it has at most this fraction of the busiest hour's parcels."""
 
@@ -52,6 +53,11 @@ rds.modify_db_cluster(DBClusterIdentifier="depot", PreferredMaintenanceWindow=wi
             "Maintenance in that window would interrupt the depot's work again. Pick an hour that has no bar in the "
             "chart, and convert it to UTC.",
         ),
+        "one-season": Wrong(
+            _CANCEL_UPGRADE + _set_window_code("01:00 01:30"),
+            "The window stays at the same time in UTC, so in Portland it moves by an hour with daylight saving time. "
+            "Pick an hour in the middle of the quiet part of the day.",
+        ),
         "local-time": Wrong(
             _CANCEL_UPGRADE + _set_window_code("13:00 13:30"),
             "In Portland time, that would be a quiet hour. But the window is in UTC, which is 8 hours ahead of "
@@ -80,23 +86,34 @@ def check_maintenance_window(region: RegionView, _evidence: Evidence) -> Passed:
         )
     window_text = cluster["PreferredMaintenanceWindow"]
     hours = parse_maintenance_window(cluster).hours_of_day()
-    if _is_depot_quiet(region, hours, "UTC"):
+    quiet_hours = _find_quiet_hours(region)
+    busy_seasons = [
+        season
+        for season, offset in UTC_OFFSETS.items()
+        if not {(hour + offset) % 24 for hour in hours} <= quiet_hours
+    ]
+    if not busy_seasons:
         return Passed(f"No upgrade is pending, and the depot is quiet during the window {window_text} (UTC).")
-    is_quiet_locally = _is_depot_quiet(region, hours, TIME_ZONE)
+    if len(busy_seasons) == 1 and not hours <= quiet_hours:
+        raise Mistake(
+            "one-season",
+            f"In {busy_seasons[0]}, the depot is busy during the window {window_text} (UTC).",
+            "An hour when the depot is quiet, all year.",
+        )
     raise Mistake(
-        "local-time" if is_quiet_locally else "busy-window",
+        "local-time" if hours <= quiet_hours else "busy-window",
         f"The window is {window_text} (UTC), when the depot is busy.",
         "An hour when the depot is quiet.",
     )
 
 
-def _is_depot_quiet(region: RegionView, hours: set[int], time_zone: str) -> bool:
-    """Return whether the depot has few parcels in each of these hours of the day, read in `time_zone`."""
+def _find_quiet_hours(region: RegionView) -> set[int]:
+    """Return the hours of the day, in Portland's time, in which the depot has few parcels."""
     rows = query_writer(
         region,
         CLUSTER,
         "select extract(hour from at at time zone %s)::int, count(*) from parcels group by 1",
-        time_zone,
+        TIME_ZONE,
     )
     parcels = Counter({int(hour): int(count) for hour, count in rows})
-    return max(parcels[hour] for hour in hours) <= MAX_QUIET_SHARE * max(parcels.values())
+    return {hour for hour in range(24) if parcels[hour] <= MAX_QUIET_SHARE * max(parcels.values())}

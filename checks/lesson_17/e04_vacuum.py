@@ -42,9 +42,11 @@ lab.query(host, "select pg_terminate_backend(pid) from pg_stat_activity where {w
             ),
         ),
         "not-yet": Wrong(
-            _terminate_sessions_code("application_name = 'screen'"),
-            "After you end that session, run `auction.update_and_vacuum()`. If the rows still aren't removable, look "
-            "for another session with a `backend_xmin`, maybe one of your own.",
+            _terminate_sessions_code("application_name = 'screen'")
+            + "mine = psycopg.connect(host=host)\n"
+            + 'mine.execute("set transaction isolation level repeatable read; select count(*) from lots")\n',
+            "After you end that session, run `auction.update_and_vacuum()`, as the cell below your answer does. If the "
+            "rows still aren't removable, look for another session with a `backend_xmin`, maybe one of your own.",
         ),
     },
     copied=lambda region: int(region.sql(REPORT_READER, SCREEN_PID_QUERY)[0][0]),

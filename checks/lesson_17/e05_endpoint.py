@@ -1,3 +1,4 @@
+from aurora_lab.compat.old_notebooks import EDITION_EVIDENCE
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
@@ -24,7 +25,7 @@ auction.run_report_during_ddl(VISITORS)
     "17.5",
     "Route the visitors elsewhere",
     hints=[
-        "`ExcludedMembers` is a list with the names of the instances that the endpoint must not use.",
+        "You don't know the names of future readers. Which of the two lists works without them?",
         'Keep what `rds.create_db_cluster_endpoint(...)` returns: its `"Endpoint"` goes into `VISITORS`.',
         "Fill in the blank:\n"
         "response = rds.create_db_cluster_endpoint(\n"
@@ -35,7 +36,12 @@ auction.run_report_during_ddl(VISITORS)
     wrong={
         "waited": Wrong(
             _create_endpoint_code('ExcludedMembers=["hammer-2"]'),
-            "The report runs on that instance. Create an endpoint that excludes `hammer-3`.",
+            "The report runs on that instance. Your endpoint has to leave out `hammer-3`, and only that one.",
+        ),
+        "static": Wrong(
+            _create_endpoint_code('StaticMembers=["hammer-2"]'),
+            "That works today, but a static list never gains the readers that auto scaling adds [3.15]. Name the "
+            "instance to leave out instead.",
         ),
         "reader-endpoint": Wrong(
             "VISITORS = READER\nauction.run_report_during_ddl(VISITORS)\n",
@@ -60,7 +66,7 @@ auction.run_report_during_ddl(VISITORS)
         "column to that table. What happens to visitors who now read the table on `hammer-3`?",
     ),
 )
-def check_custom_endpoint(region: RegionView, _evidence: Evidence) -> Passed:
+def check_custom_endpoint(region: RegionView, evidence: Evidence) -> Passed:
     """Check that the latest report's visitors used a custom endpoint that excludes the report's instance."""
     cluster = require_auction_cluster(region)
     report = latest_report(region)
@@ -96,6 +102,12 @@ def check_custom_endpoint(region: RegionView, _evidence: Evidence) -> Passed:
             f"The writer served {report.on_writer} of {report.visitors} visitors.",
             "Only readers serve visitors.",
             'Create the endpoint with `EndpointType="READER"` that excludes only `hammer-3`.',
+        )
+    if (members := custom_endpoints[report.host].get("StaticMembers")) and not evidence.get(EDITION_EVIDENCE):
+        raise Mistake(
+            "static",
+            f"The endpoint's static list has {', '.join(members)}.",
+            "It also uses readers that come later.",
         )
     return Passed(
         f"{report.answered} visitors were routed away from `{REPORT_READER}`, and nobody had to wait."

@@ -47,7 +47,8 @@ def _attach_group(group: str) -> tuple[str, ...]:
         "not-rebooted": Wrong(
             bash_cell(_SET_STRICT_MODE, *_attach_group(PARAMETER_GROUP)),
             "`immediate` applies to changes in a group that an instance already uses. An instance only picks up a "
-            "different group when it's rebooted [12.22]. Run `aws rds reboot-db-instance` for the writer.",
+            "different group when it's rebooted [12.22]. At the end of your answer, add "
+            "`aws rds reboot-db-instance` for the writer.",
         ),
     },
     prediction=Prediction(

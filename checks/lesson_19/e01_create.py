@@ -16,6 +16,7 @@ from .common import (
 )
 
 PROPOSED_NAME = "database-1"
+_PRODUCTION_SETTINGS = 'DeletionProtection=True, StorageType="aurora-iopt1"'
 START_OVER = "Delete its instances and then the cluster (Actions > Delete), clear the answer cell, and"
 
 
@@ -60,6 +61,12 @@ rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="{name}")
             "You don't have to start over. Select the cluster, click Modify, and type the lesson's password into New "
             "master password and its confirmation. Then click Continue and Modify cluster.",
         ),
+        "production": Wrong(
+            _create_cluster_code(login=f'MasterUserPassword="{PASSWORD}", {_PRODUCTION_SETTINGS}')
+            + add_instances_code(FIRST_INSTANCE),
+            "Those are the settings of Production, which also adds a reader and costs far more on AWS. Select the "
+            f"cluster, click Modify, and clear Enable deletion protection. {START_OVER} choose Dev/Test.",
+        ),
         "managed-password": Wrong(
             _create_cluster_code(login="ManageMasterUserPassword=True") + add_instances_code(FIRST_INSTANCE),
             "That's a good choice at work, but this lesson signs in with its own password. Add this line to the end "
@@ -84,6 +91,12 @@ def check_cluster(region: RegionView, _evidence: Evidence) -> Passed:
     require_cluster(region, CLUSTER, "Fill in the Create database form, and click the button at the bottom.")
     cluster = require_museum(region)
     _require_engine_and_password(cluster)
+    if cluster["DeletionProtection"] and cluster.get("StorageType") == "aurora-iopt1":
+        raise Mistake(
+            "production",
+            f"`{CLUSTER}` has deletion protection and I/O-Optimized storage.",
+            "The settings of Dev/Test.",
+        )
     writer = require_writer_name(cluster)
     require_instance_available(region.instances(CLUSTER)[writer])
     try:

@@ -43,8 +43,9 @@ rds.create_db_subnet_group(DBSubnetGroupName="shop-aurora", DBSubnetGroupDescrip
             "A cluster can only use a security group from its own VPC [3.31]. Add `VpcId=vpc_id`.",
         ),
     },
+    variables=("subnets",),
 )
-def check_network(region: RegionView, _evidence: Evidence) -> Passed:
+def check_network(region: RegionView, evidence: Evidence) -> Passed:
     """Check that both groups exist in the shop's VPC, and that the subnets are the private ones."""
     private_group = require_old_instance(region)["DBSubnetGroup"]
     vpc_id = private_group["VpcId"]
@@ -63,7 +64,11 @@ def check_network(region: RegionView, _evidence: Evidence) -> Passed:
     chosen = {
         item["SubnetIdentifier"]: item["SubnetAvailabilityZone"]["Name"] for item in subnet_group["Subnets"]
     }
-    if public := [f"{name} in {zone}" for name, zone in chosen.items() if name not in private]:
+    ids = evidence.get("subnets")
+    labels = {str(subnet_id): label for label, subnet_id in ids.items()} if isinstance(ids, dict) else {}
+    if public := [
+        f"{labels.get(name, name)} in {zone}" for name, zone in chosen.items() if name not in private
+    ]:
         raise Mistake(
             "public-subnet",
             f"The DB subnet group includes {format_names(public)}.",

@@ -1,10 +1,17 @@
+import re
+from collections import Counter
+from datetime import UTC, timedelta
+
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.course.scenarios.lesson_20 import PAST_ORDERS, TRIAL_CLUSTER
 
+from ..common import require_cluster
 from .common import DATABASE, require_trial_writer
 
 _RESTORE = '%%bash\npg_restore --host="$TRIAL" --single-transaction {} shop.dump\n'
+_OWNER_CHANGE = re.compile(r"^(\S+ \S+) UTC:.*\[(\d+)\]:STATEMENT: +ALTER .* OWNER TO ", re.MULTILINE)
+"""Matches the server log's entry for such a statement that has failed, and captures its time and process ID."""
 _OWNER_QUERY = "select tableowner from pg_tables where schemaname = 'public' and tablename = 'orders'"
 _INDEXES_QUERY = "select count(*) from pg_indexes where schemaname = 'public' and tablename = 'orders'"
 
@@ -26,6 +33,11 @@ _INDEXES_QUERY = "select count(*) from pg_indexes where schemaname = 'public' an
         "other-database": Wrong(
             _RESTORE.format("--dbname=postgres --no-owner"),
             "A cluster has several databases, and the shop connects to `shop`. Restore with `--dbname=shop`.",
+        ),
+        "ignored-errors": Wrong(
+            '%%bash\npg_restore --host="$TRIAL" --dbname=shop shop.dump || true\n',
+            "Without `--single-transaction`, `pg_restore` carries on after each error, so a real problem would hide "
+            "among these. Keep that option, and add the one that leaves the owners out.",
         ),
         "no-rows": Wrong(
             _RESTORE.format("--dbname=shop --no-owner --schema-only"),
@@ -61,4 +73,22 @@ def check_restore(region: RegionView, _evidence: Evidence) -> Passed:
             "The tables with their keys and indexes.",
             "`pg_restore` creates them last. Run it on the whole dump, and let it finish.",
         )
+    if errors := _count_ignored_errors(region, writer):
+        raise Mistake(
+            "ignored-errors",
+            f"The orders are there, but {errors} statements of the restore failed.",
+            "A restore without errors.",
+        )
     return Passed(f"`{TRIAL_CLUSTER}` has {count:,} orders. The table belongs to `{owners[0][0]}`.")
+
+
+def _count_ignored_errors(region: RegionView, writer: str) -> int:
+    """Count the failed statements of the latest client, if it went on after the first one."""
+    connections = region.connections(require_cluster(region, TRIAL_CLUSTER)["Endpoint"])
+    if not connections:
+        return 0
+    # The log has whole seconds, and an answer may query the result right after its restore.
+    since = f"{connections[-1].at.astimezone(UTC) - timedelta(seconds=1):%Y-%m-%d %H:%M:%S}"
+    entries = _OWNER_CHANGE.findall("\n".join(region.logs(writer, 2)))
+    errors = max(Counter(process for at, process in entries if at >= since).values(), default=0)
+    return errors if errors > 1 else 0

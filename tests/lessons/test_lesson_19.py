@@ -101,8 +101,6 @@ def take_lesson(learner: Learner, choices: dict[str, Any]) -> None:
     )
     for exercise in ("19.1", "19.2", "19.3", "19.4", "19.5", "19.6"):
         learner.assert_passes(exercise)
-    if learner.region.describe_cluster("museum")["DeletionProtection"]:
-        learner.click("19.7", "modify?cluster=museum", {"Enable deletion protection": False})
     # The lesson's given cell makes the last of these the writer.
     for name in sorted(learner.view.instances("museum")):
         learner.click("19.7", f"delete?instance={name}", CONFIRMED)
@@ -115,13 +113,12 @@ def take_lesson(learner: Learner, choices: dict[str, Any]) -> None:
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(
     ("choices", "language"),
-    [({"Easy create": True, "Dev/Test": True}, CLI), ({}, BOTO3)],
-    ids=["as-told-cli", "untouched-form-boto3"],
+    [({"Easy create": True, "Dev/Test": True}, CLI), ({"Dev/Test": True}, BOTO3)],
+    ids=["as-told-cli", "full-form-boto3"],
 )
 def test_notebook_with_console_code_gets_full_points(
     choices: dict[str, Any], language: str, tmp_path: Path
 ) -> None:
-    """The untouched form has full configuration and the Production template: a reader and deletion protection."""
     with start_local_region() as region:
         learner = Learner(region)
         take_lesson(learner, choices)

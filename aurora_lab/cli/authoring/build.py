@@ -44,6 +44,7 @@ from aurora_lab.course.exercises import Lesson, load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.editions import archive_edition, name_edition, read_edition, read_stamp
 from aurora_lab.course.formats.lesson_source import (
+    ANSWER_PROMPT,
     GIVEN,
     INSTRUCTOR,
     LEARNER_ROLES,
@@ -72,6 +73,12 @@ import sys
 
 if "google.colab" in sys.modules:
     %pip install --quiet --no-warn-conflicts git+{repository}"""
+
+CITATION_NOTE = (
+    '<span class="other-editors">A number in square brackets, such as `[1.2]`, is a row of the fact table in '
+    '`aurora_lab/course/facts.md`. `lab.fact("1.2")` shows it with its source.</span>'
+)
+"""For a code host, and for editors that don't turn citations into links."""
 
 
 def execute_notebook(
@@ -156,7 +163,7 @@ def _format_introduction(front_matter: FrontMatter) -> str:
     return (
         f"# {front_matter.lesson} · {front_matter.title}\n\n"
         f"About {front_matter.minutes} minutes. Afterward, you can:\n\n{objectives}\n\n"
-        f"Short on time? {front_matter.when_late}"
+        f"Short on time? {front_matter.when_late}\n\n{CITATION_NOTE}"
     )
 
 
@@ -171,6 +178,8 @@ def _build_cell(cell: SourceCell, source: LessonSource, lesson: Lesson, *, solve
             notebook_cell.metadata["tags"] = list(cell.tags)
         return notebook_cell
     text = cell.source if solved or cell.role not in LEARNER_ROLES else strip_solution(cell.source)
+    if cell.role == "prediction":  # Its blank is `choice = "?"`.
+        text = text.replace(f"{ANSWER_PROMPT}\n", "")
     notebook_cell = notebooks.new_code_cell(text, id=cell.id)
     notebook_cell.metadata["aurora_lab"] = {"role": cell.role, "id": cell.id}
     if cell.exercise:

@@ -20,16 +20,20 @@ DELETE_CALLS = {
 
 
 def retry_rows(
-    *, can_undo: bool, is_in_kernel: bool, has_cells_between: bool, failures: int
+    *, can_undo: bool, is_in_kernel: bool, has_cells_between: bool, failures: int, will_undo: bool = False
 ) -> list[CardRow]:
     """Return a row that says how to retry after a failed check, or [] if rerunning the answer is enough.
 
     `has_cells_between` says whether there are given cells between the answer and its check. Outside a kernel, the
-    learner's editor is unknown.
+    learner's editor is unknown. `will_undo` says that the answer's last run has changed the region.
     """
     advice = (
         ["After a correction, run your answer and the cells up to this check."] if has_cells_between else []
     )
+    if can_undo and will_undo:
+        advice.append(
+            "Keep the steps that were right in your answer: each run starts from before the exercise."
+        )
     if not can_undo and failures >= FAILURES_BEFORE_START_OVER:
         editor = (
             "In this editor, the lab can't undo your answer's last run."

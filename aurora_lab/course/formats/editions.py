@@ -19,7 +19,7 @@ from pathlib import Path
 from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.cell_matching import code_and_headings, detect_lesson, normalize_source
-from aurora_lab.course.formats.lesson_source import strip_solution_markers
+from aurora_lab.course.formats.lesson_source import ANSWER_PROMPT, strip_solution_markers
 from aurora_lab.course.formats.notebooks import Notebook, NotebookError
 from aurora_lab.course.formats.plaintext import notebook_to_text, read_lesson_file
 from aurora_lab.course.places import EDITIONS_FOLDER, CourseError, CoursePaths, find_places
@@ -31,8 +31,12 @@ ARCHIVE_HEADER = "# An earlier edition of lesson {lesson}, written by `aurora-la
 
 def name_edition(lesson: str, notebook: Notebook) -> str:
     """Return the name for a notebook as learners get it. Its prose doesn't count."""
+    cells = [(mark, cell.source) for mark, cell in code_and_headings(notebook) if cell.cell_type == "code"]
+    # Some notebooks have the comment above a prediction, too, which makes them no other edition.
+    prompt = f"{ANSWER_PROMPT}\n"
     code = [
-        (mark["id"], cell.source) for mark, cell in code_and_headings(notebook) if cell.cell_type == "code"
+        (mark["id"], prompt + source.removeprefix(prompt) if mark["role"] == "prediction" else source)
+        for mark, source in cells
     ]
     extras = notebooks.lesson_metadata(notebook).get("extras", [])
     return f"{lesson}-{hashlib.sha256(json.dumps([code, extras]).encode()).hexdigest()[:8]}"

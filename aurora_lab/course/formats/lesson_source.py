@@ -31,6 +31,7 @@ from aurora_lab.course.formats import light_schema  # noqa: F401 - must precede 
 
 import jupytext  # type: ignore[import-untyped]
 
+ANSWER_PROMPT = "# Your answer goes here."
 SOLUTION_BEGIN = "### BEGIN SOLUTION"
 SOLUTION_END = "### END SOLUTION"
 HELD_BY = re.compile(r"\n<!-- held by (.*) -->")
@@ -187,7 +188,7 @@ def strip_solution(source: str) -> str:
     solved = lines[begin + 1 : end]
     after = lines[end + 1 :]
     prompt_index = _answer_prompt_index(before, {name for line in solved for name in _defined_targets(line)})
-    before.insert(prompt_index, lines[begin].replace(SOLUTION_BEGIN, "# Your answer goes here."))
+    before.insert(prompt_index, lines[begin].replace(SOLUTION_BEGIN, ANSWER_PROMPT))
     return "\n".join([*before, *after])
 
 

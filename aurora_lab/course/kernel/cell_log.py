@@ -11,6 +11,7 @@ from aurora_lab.course.display.error_advice import describe_error
 from aurora_lab.course.display.outage_advice import Fault
 from aurora_lab.course.kernel.kernel_guard import find_cell_runner
 from aurora_lab.course.kernel.rerun.lesson_cells import LessonCell
+from aurora_lab.course.scenarios.faults import injected_faults
 
 ONLY_LOOKS = re.compile(
     r"(?:\s|#.*|choice *=.*|lab\.(?:check|hint|predict|map|progress|fact|console)\([^()]*\))*+"
@@ -41,10 +42,14 @@ class CellLog:
         self._given_faults: set[Fault] = set()
         """The faults that the lesson's own cells have injected for the current exercise."""
         self._checked_exercise = ""
+        self._fault_count = len(injected_faults)
 
     def after_cell(self, shell: Any, result: Any) -> None:
         if not result or ONLY_LOOKS.fullmatch(source := result.info.raw_cell):
             return
+        for fault in injected_faults[self._fault_count :]:
+            self.record_fault(*fault.split(" ", 1))
+        self._fault_count = len(injected_faults)
         runner = find_cell_runner(shell)
         cell = runner.current_cell if runner else None
         others = [other.source for other in runner.cells.cells.values()] if runner else []
@@ -79,7 +84,8 @@ class CellLog:
 
     def record_check(self, exercise: str, *, passed: bool) -> None:
         if passed or self._checked_exercise not in ("", exercise):
-            self._given_faults = set()
+            # A Region's outage spans several exercises, and one of the lesson's own cells ends it.
+            self._given_faults = {(kind, name) for kind, name in self._given_faults if kind == "region"}
         self._checked_exercise = exercise
         if passed:
             if self._has_run_own_cell:

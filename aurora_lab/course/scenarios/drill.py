@@ -31,7 +31,7 @@ class DrillScenario(Scenario):
         The incidents are those of `aurora-lab drill --list`, except those that change a cluster permanently. The
         drill stops at the program's first mistake. If the incidents include `cut` and the program passes, its
         connections are then cut 20 more times, at random moments. A `failover` alone, whose interrupted write is
-        stored, is followed by a cut whose write is lost.
+        stored, is followed by a cut whose write is lost. It and `cut crash` then get a failover with stale DNS.
         """
         cuts = self._run_drill(program, DRILL_DATABASE, incidents, SEEDS if "cut" in incidents else ())
         if cuts is None:

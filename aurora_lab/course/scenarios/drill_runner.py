@@ -160,6 +160,20 @@ LOST_WRITE = Incident("cut", "a connection broke before its write was stored", _
 """Follows a failover, whose interrupted write is always stored. A program has to survive both outcomes."""
 
 
+def _fail_over_again(context: IncidentContext) -> Iterator[None]:
+    context.cluster.wait_for(context.cluster.is_healthy, "the old writer is back as a reader")
+    context.mark_start()
+    yield from ALLOWED_INCIDENTS["old-names"].injector(context)
+
+
+STALE_DNS = Incident(
+    "stale DNS", "another failover, and DNS still pointed to the old writer", _fail_over_again
+)
+"""The only fault that is certain to send a write to a reader, which the lessons ask a program to survive."""
+FOLLOW_UPS = {("failover",): (LOST_WRITE, STALE_DNS), ("cut", "crash"): (STALE_DNS,)}
+"""What the lessons' drills add, so that a program meets each outcome that its exercise teaches."""
+
+
 def run_cell_drill(
     program: str, cluster: ProgramCluster, incidents: Sequence[str], seeds: Sequence[int] = ()
 ) -> RandomCuts | None:
@@ -201,18 +215,19 @@ def run_cell_drill(
             history_table=UNFINISHED_HISTORY,
         )
         cuts = RandomCuts(relay, process, seeds, MAX_DOWNTIME_SECONDS * factor) if relay else None
-        planned_incidents = [ALLOWED_INCIDENTS[name] for name in incidents] + (
-            [cuts.incident] if cuts else []
-        )
-        loses_write = list(incidents) == ["failover"]
-        planned_incidents += [LOST_WRITE] * loses_write
+        planned_incidents = [
+            *(ALLOWED_INCIDENTS[name] for name in incidents),
+            *([cuts.incident] if cuts else []),
+            *FOLLOW_UPS.get(tuple(incidents), ()),
+        ]
+        loses_write = LOST_WRITE in planned_incidents
         outcomes: list[Outcome] = []
 
         def on_outcome(outcome: Outcome) -> None:
             timeline.read_writes(outcome)
             outcomes.append(outcome)
             if loses_write and outcome.wrote_again:
-                outcome.mistakes = []  # The check decides, and needs both faults for that.
+                outcome.mistakes = []  # The check decides, and needs all faults for that.
 
         try:
             query_recorder(cluster, cluster.writer_and_readers()[0], RECORD_INSTANCE_SQL)
@@ -221,7 +236,7 @@ def run_cell_drill(
                 lines = _describe_outcomes(outcomes, has_card=bool(incidents))
             except DrillError as error:
                 lines = str(error).splitlines()
-            if loses_write and outcomes:
+            if tuple(incidents) in FOLLOW_UPS and outcomes:
                 _record_ending(cluster, program, outcomes[-1], process.recent_output())
             execute_on_writer(cluster, f"ALTER TABLE {UNFINISHED_HISTORY} RENAME TO {history_table}")
         except INFRASTRUCTURE_ERRORS as error:
@@ -234,7 +249,7 @@ def run_cell_drill(
 
 
 def _record_ending(cluster: ProgramCluster, program: str, last: Outcome, output: Sequence[str]) -> None:
-    has_survived = last.incident == LOST_WRITE.name and last.wrote_again
+    has_survived = last.incident == STALE_DNS.name and last.wrote_again
     texts = [text.replace("\0", "") for text in (last.last_line, "\n".join(output))]
     execute_on_writer(cluster, CREATE_ENDING_SQL)
     statement = "INSERT INTO ending VALUES (%s, %s, %s, %s, %s)"

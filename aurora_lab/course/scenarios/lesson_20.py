@@ -110,6 +110,11 @@ PHONE_ORDER_SQL = f"""
     insert into orders select greatest(max(id) + 1, {FIRST_PHONE_ORDER}), 3, 'phone', 34 from orders returning id
 """
 
+RESUMED_EARLY = (
+    "The shop resumed before the promotion had finished, when the replica still refuses orders. On AWS, that lasts "
+    "for minutes. Reorder the steps, and run the cell again."
+)
+
 _checkout = Checkout()
 """One for the kernel. If a cell that runs twice started a second one, nothing could pause the first."""
 
@@ -208,10 +213,13 @@ class ShopMoveScenario(Scenario):
         """Take orders again, and store them at `host`. Wait for the first one."""
         if not isinstance(host, str) or ".rds." not in host:
             raise ValueError(f"resume needs an endpoint, such as old_host or new_host, but got {host!r}.")
+        name = host.partition(".")[0]
         _checkout.stop()
+        # The lab's promotion is so quick that the shop's retries would hide this mistake.
+        if name == self.cluster.name and self.cluster.describe()["Status"] == "promoting":
+            raise StepOrderError(RESUMED_EARLY)
         first_order = self._next_order()
         _checkout.start(host)
-        name = host.partition(".")[0]
 
         def pending_reason() -> str:
             if _checkout.next_order > first_order or self._is_unpromoted_replica(name):
@@ -262,11 +270,15 @@ class ShopMoveScenario(Scenario):
             )
 
     def check_promotion_started(self) -> None:
-        """Raise an error if a wait for the promotion would never end."""
+        """Raise an error if a wait for the promotion would never end, or comes too late."""
         if not self._has_promotion_started():
             raise StepOrderError(
                 "There's no promotion to wait for yet. Reorder the steps, and run the cell again."
             )
+        is_on_replica = _checkout.is_running and _checkout.host.partition(".")[0] == self.cluster.name
+        if is_on_replica and self.cluster.describe()["Status"] == "promoting":
+            _checkout.stop()
+            raise StepOrderError(RESUMED_EARLY)
 
     def _has_promotion_started(self) -> bool:
         cluster = self.cluster.describe()

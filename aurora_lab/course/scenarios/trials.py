@@ -104,7 +104,7 @@ class ConnectionCutScenario(Scenario):
         register_replay(lambda seed: self._replay_trial(call, count, seed))
         print_line("Breaking connections at random moments:")
         first_failure: tuple[int, TrialResult] | None = None
-        passed = total = 0
+        passed = total = unfinished = 0
         with self._trial_runner(call, count) as runner:
             ((started_at,),) = runner.fetch_rows("select clock_timestamp()")
             baseline = runner.run_baseline(started_at)
@@ -117,6 +117,7 @@ class ConnectionCutScenario(Scenario):
             for seed in seeds:
                 result = runner.run_trial(seed, started_at)
                 if result.is_inconclusive:
+                    unfinished = seed
                     break
                 total += 1
                 passed += result.passed
@@ -130,6 +131,10 @@ class ConnectionCutScenario(Scenario):
             if total
             else "Your function waits so long before retrying that the trial timed out without a result."
         )
+        if total and unfinished:
+            print_line(
+                f"Trial {unfinished} timed out while your function was waiting to retry, so it doesn't count."
+            )
         if first_failure:
             seed, result = first_failure
             print_line(

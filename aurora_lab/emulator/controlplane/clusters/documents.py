@@ -54,6 +54,7 @@ IO_OPTIMIZED_COOLDOWN = timedelta(days=30)
 """Minimum lab time between two switches to I/O-Optimized (FACTS 8.39)."""
 DEFAULT_AUTO_PAUSE_SECONDS = 300
 """The default of SecondsUntilAutoPause (FACTS 5.14)."""
+TEMPORARY_STATUSES = ("creating", "modifying", "rebooting", "failing-over", "starting", "backing-up")
 CANNOT_REBOOT = (
     "Can only reboot db instances with state in: available, storage-optimization, storage-initialization, "
     "incompatible-credentials, incompatible-parameters.  Instance {name} has state: {status}."
@@ -263,7 +264,8 @@ def require_cluster_available(cluster: Cluster, message: str = "") -> None:
     if cluster["Status"] != "available":
         if message:
             text = message.format(name=cluster["DBClusterIdentifier"], status=cluster["Status"])
-            raise aws_error("InvalidDBClusterStateFault", text)
+            error = aws_error("InvalidDBClusterStateFault", text)
+            raise _advise_waiting(error, cluster["DBClusterIdentifier"], cluster["Status"])
         raise cluster_state_error(cluster)
 
 
@@ -314,7 +316,16 @@ def instance_state_error(
         status=status or instance["DBInstanceStatus"],
         expected=expected,
     )
-    return aws_error("InvalidDBInstanceStateFault", text)
+    error = aws_error("InvalidDBInstanceStateFault", text)
+    return _advise_waiting(error, instance["DBInstanceIdentifier"], status or instance["DBInstanceStatus"])
+
+
+def _advise_waiting(error: AwsError, name: str, status: str) -> AwsError:
+    if status not in TEMPORARY_STATUSES:
+        return error
+    return error.with_advice(
+        f"`{name}` still had the status {status}. Wait until it is available before this call."
+    )
 
 
 def cannot_modify_message(instance: Instance) -> str:

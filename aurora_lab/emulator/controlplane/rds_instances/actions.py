@@ -198,7 +198,7 @@ class RdsInstanceActions(RdsInstanceModifyActions):
                 raise invalid_parameter_value(
                     "ForceFailover cannot be specified since the instance is not configured for either MultiAZ or "
                     "High Availability"
-                )
+                ).with_advice(f"{identifier} has no standby that could take over.")
             if ForceFailover and not instance["_lab"]["synchronous"]:
                 raise aws_error(
                     "InvalidDBInstanceStateFault",
