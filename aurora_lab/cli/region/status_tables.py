@@ -84,7 +84,7 @@ def _summary_table(state: Mapping[str, Any]) -> Table:
         "Memory",
         f"region {format_megabytes(state.get('memory_bytes'))}, servers {format_megabytes(server_bytes)}",
     )
-    rows.add_row("Endpoints", f"every name resolves to {state.get('address')}:{state.get('port')}")
+    rows.add_row("Endpoints", f"every name can be reached at {state.get('address')}:{state.get('port')}")
     return rows
 
 

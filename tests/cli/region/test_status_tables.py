@@ -52,7 +52,7 @@ def test_cluster_is_shown_with_endpoints_instances_problems_and_volume():
         "Runtime embedded: no container engine answers; PostgreSQL 17.10",
         "Lab clock 2026-01-02 03:04:05 UTC, documented durations pass 10 times faster",
         "Memory region 60 MB, servers 36 MB",
-        "Endpoints every name resolves to 127.0.0.1:5499",
+        "Endpoints every name can be reached at 127.0.0.1:5499",
         "",
         "Cluster shop Aurora PostgreSQL 17.10 available",
         "The disk is full.",
