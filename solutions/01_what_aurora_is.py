@@ -122,9 +122,10 @@ sql = "select 200 - count(*) as missing from orders"
 
 # %%
 missing = missing_in_copy = None
-COPY = "create temp table orders as select * from orders where id not in (1, 77, 200);"
+COPY = "with orders as (select * from orders where id not in (1, 77, 200))"
 missing = lab.query(cluster_endpoint, sql)
-missing_in_copy = lab.query(cluster_endpoint, COPY + sql)
+on_copy = f"{COPY} select * from ({sql.strip().rstrip(';')}) as answer"
+missing_in_copy = lab.query(cluster_endpoint, on_copy)
 print("In the table:", missing, "In the copy:", missing_in_copy, sep="\n")
 
 # %% check="01.1"

@@ -24,13 +24,13 @@
 # gets the log, too](attachment:04_six_nodes.png)
 #
 # A weather service stores measurements in Aurora. The writer records each change in the **log**, and sends the log to
-# six **storage nodes**. A commit is acknowledged once four of them have it: that's the **write quorum**. Three, the
-# **read quorum**, are enough to recover it after a crash [1.4].
+# six **storage nodes**. A commit is acknowledged once four of them have it: that's the **write quorum**. After a crash, any
+# three nodes are enough to find every acknowledged commit: that's the **read quorum** [1.4].
 
 # %% [markdown]
 # On AWS, you can only simulate a node's failure [7.38]. In the lab, you can stop one. The first cell creates a writer
 # in `us-west-2a` and a reader in `us-west-2b`. Watch the six nodes at the
-# bottom of the map.
+# bottom of the map. Part 3 explains the numbers beside them.
 
 # %% [markdown] tags=["instructor"]
 # | exercise | 04.1 | 04.2 | 04.3 | 04.4 | 04.5 | 04.6 | 04.7 | 04.8 | 04.9 | 04.10 | 04.11 |
@@ -59,7 +59,7 @@ lab.map()
 
 # %% [markdown]
 # Some commits in this lesson will hang. `lab.run_in_background` runs a statement without blocking the notebook.
-# `storage.wait_for_commit` waits for its confirmation, or says why there can't be one. Here is measurement 0:
+# `storage.wait_for_commit` waits for its confirmation. If too few nodes are up, it reports that and returns. Here is measurement 0:
 
 # %%
 weather.query("""create table if not exists measurements (
@@ -133,7 +133,7 @@ lab.predict("04.2", choice)
 # these steps into the order that tests her claim:
 #
 # - Read through both endpoints: `print(lab.query(WRITER, READ))`, and the same with `READER`.
-# - Insert measurement **2** in the background, and wait for its commit.
+# - Insert measurement **2** in the background, as `commit = ...`, and call `storage.wait_for_commit(commit)`.
 # - Kill a node: `lab.fault("storage-node", "a2", cluster="weather")`.
 #
 # Leave the node down for now.
@@ -295,10 +295,12 @@ lab.check("04.4")
 
 # %% [markdown]
 # Measurement 13 is still waiting because it's above the PGCL: only three nodes have it.
-#
+
+# %% [markdown]
 # A large volume has many protection groups, so the map shows two more positions. Up to the **VCL** (volume complete
-# LSN), the log has no gap in any group [2.24]. The **VDL** (volume durable LSN) is the last point at or below it from
-# which Aurora can recover after a crash [2.28]. Aurora confirms a commit once the VDL has reached the commit's own log
+# LSN), the log has no gap in any group [2.24]. One change can take several records, so the VCL may fall in the
+# middle of one. The **VDL** (volume durable LSN) is the end of the last complete change. A crash keeps the log up to there
+# [2.28]. Aurora confirms a commit once the VDL has reached the commit's own log
 # record [2.29]. Watch both move when the nodes come back:
 
 # %%

@@ -93,7 +93,7 @@ lab.predict("07.1", choice)
 # Setup takes two calls [6.1]. The first registers the number of readers as a **scalable target**, with limits between 0
 # and 15 [6.2]. The second adds the **scaling policy**. Fill in the blanks for this app:
 #
-# - A reader can handle 3 connections. Beyond that, it runs out of memory, although its CPU is almost idle.
+# - Suppose that a reader has memory for only 3 connections, although its CPU is almost idle. (The lab doesn't enforce it.)
 # - While a new reader starts, the load can grow by 50%. Choose the highest target that leaves room for that.
 # - Allow just enough readers to stay on target at the peak of 12 connections.
 #
@@ -403,7 +403,7 @@ lab.predict("07.6", choice)
 # %% [markdown]
 # ### 07.6 Add load during a cooldown
 #
-# Test the idea: set the cooldown, and then add enough load for six readers.
+# Test the idea: set the scale-out cooldown to a year, and then add enough load for six readers.
 #
 # To replace the policy, call `put_scaling_policy` again with the same name. Next to `"TargetValue"`, it accepts
 # `"ScaleInCooldown"` and `"ScaleOutCooldown"`, in seconds.

@@ -5,13 +5,13 @@
 #   aurora_lab:
 #     lesson: "10"
 #     title: Global Database
-#     minutes: 65
+#     minutes: 60
 #     objectives:
 #       - add a secondary cluster in another Region, and decide which reads it can serve
 #       - switch over to another Region without losing data or reconfiguring clients
 #       - fail over after a Region outage, and find the commits that were lost
 #       - recover the lost rows from a snapshot of the old primary
-#     when_late: Skip 10.2. Nothing else depends on it. 10.7 is optional, beyond the 65 minutes.
+#     when_late: Skip 10.2. Nothing else depends on it. 10.7 is optional, beyond the 60 minutes.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -33,7 +33,7 @@
 # %% [markdown] tags=["instructor"]
 # | exercise | 10.1 | 10.2 | 10.3 | 10.4 | 10.5 | 10.6 | 10.7 |
 # |---|---|---|---|---|---|---|---|
-# | minutes | 14 | 10 | 11 | 9 | 7 | 14 | 7 |
+# | minutes | 12 | 10 | 10 | 8 | 7 | 13 | 7 |
 #
 # 10.4 to 10.6 are one scenario, so don't take a break between them. 10.7 is optional.
 
@@ -427,8 +427,8 @@ lab.check("10.5")
 #
 # The `rds.global_db_rpo` parameter limits the loss. The primary blocks commits while all its secondaries lag by more
 # than that many seconds, with a minimum of 20 [9.12]. With only one secondary, an outage in Ireland would then stop
-# sales, too. After a failover, the new primary's commits could pause the same way, so leave that parameter at its
-# default in the secondary [9.20].
+# sales, too. Don't set the parameter in the secondary: after a failover, that cluster is the primary, and it would
+# block its commits while Oregon is down [9.20].
 
 # %% [markdown]
 # ## 6 · Recover the lost sales

@@ -29,7 +29,7 @@
 # one of them. **Aurora DSQL** is a separate service [10.1]. It has no writer and no instances, and it accepts writes in
 # two Regions at once [10.32]. So what happens when Ann and Ben sell the same seat?
 #
-# You'll find out in one Region. Two behave the same way, as an optional section shows.
+# You'll find out in one Region. A cluster in two Regions behaves the same way, as an optional section shows.
 
 # %% [markdown] tags=["instructor"]
 # | exercise | 11.1 | 11.2 | 11.3 | 11.4 | 11.5 | 11.6 | 11.7 |
@@ -298,7 +298,7 @@ lab.reveal("11.3")
 #
 # Change `sell` so that it retries until the sale is committed. psycopg raises `OC000` as `SerializationFailure`. Catch
 # only that error, because a retry won't fix a typo. Don't use a Python lock: real clients run on different machines.
-# If you limit the attempts, allow at least six.
+# A customer can lose to each of the 23 others in turn, so if you limit the attempts, allow at least 24.
 #
 # The last line tests your function twice. First, it sells to 20 customers one at a time, while another client takes
 # their seat up to five times in a row. Then it runs the eight clients again.

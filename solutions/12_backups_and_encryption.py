@@ -266,7 +266,7 @@ lab.predict("12.4", choice)
 # ### 12.4 Price two snapshot schedules
 #
 # A snapshot that's older than the retention period is billed at its **full** size, not just for what has changed
-# [8.36]. The library's retention period is 1 day, so you can count every snapshot.
+# [8.36]. The library's retention period is 1 day, so assume that each one is billed in full.
 #
 # 1. Set `nightly` to the cost in dollars **per month** of a year's nightly snapshots.
 # 2. Set `monthly` to the equivalent cost if you take only one snapshot a month.

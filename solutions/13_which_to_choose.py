@@ -105,7 +105,7 @@ choice = "b"
 lab.predict("13.1", choice)
 
 # %% [markdown]
-# A colleague keeps a table that lists, for each requirement, the candidates that meet it. These five rows are correct:
+# A colleague keeps a table that lists, for each requirement, the candidates that meet it. These five lines are correct:
 
 # %%
 CORRECT_LINES = {
@@ -379,7 +379,8 @@ lab.predict("13.5", choice)
 # ### 13.5 Survive an outage
 #
 # 1. Run the answer cell unchanged, and look at the plot and the errors.
-# 2. Fix `report`, so that it returns only when its row is in the table.
+# 2. Fix `report`, so that it returns only when its row is in the table. A report that arrives twice must not cause
+#    an error.
 
 
 # %% exercise="13.5"

@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "17"
 #     title: Replica lag and stale reads
-#     minutes: 45
+#     minutes: 40
 #     objectives:
 #       - decide which reads can go to a reader, and which can't
 #       - route reads to readers in SQLAlchemy, without making decisions on stale data
@@ -32,9 +32,9 @@
 # %% [markdown] tags=["instructor"]
 # | exercise | 17.1 | 17.2 | 17.3 | 17.4 | 17.5 | 17.6 |
 # |---|---|---|---|---|---|---|
-# | minutes | 9 | 17 | 10 | 11 | 11 | 9 |
+# | minutes | 8 | 17 | 9 | 10 | 10 | 9 |
 #
-# 17.2 and 17.6 are optional, and aren't part of the 45 minutes.
+# 17.2 and 17.6 are optional, and aren't part of the 40 minutes.
 
 # %%
 import os
@@ -359,8 +359,8 @@ lab.reveal("17.4")
 #
 # ### 17.4 Unblock vacuum
 #
-# Two programs are `idle in transaction`. End only the one that needs old rows, with `pg_terminate_backend(pid)`. Such a
-# session has a `backend_xmin` in its instance's `pg_stat_activity`.
+# Two programs are `idle in transaction`. End only the one that needs old rows, with `pg_terminate_backend(pid)`. Only that
+# one has a `backend_xmin` in its instance's `pg_stat_activity`.
 #
 # Run SQL with `lab.query(host, "...")`. An instance's host name is
 # `hammer.instances()["hammer-..."]["Endpoint"]["Address"]`. Use the answer cell to look at the sessions first. When you've

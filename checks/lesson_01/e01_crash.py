@@ -37,7 +37,7 @@ CRASH_ADVICE = 'Take the orders with `fault="instance bakery-1"`, which crashes 
         "always-zero": Wrong(
             'sql = "select count(*) from orders where id is null"\n',
             "Your query wouldn't notice a lost order. A lost order leaves no row behind, so count the rows that are "
-            "there, and compare that with 200.",
+            "there, and subtract that from 200.",
         ),
         "other-count": Wrong(
             'sql = "select count(*) from orders where id <= 200"\n',
@@ -109,7 +109,7 @@ def check_crash(region: RegionView, evidence: Evidence) -> Passed:
     if missing != LAST_ORDER - FIRST_ORDER + 1 - len(orders):
         raise Mistake(
             "other-count",
-            f"`missing` is {missing:g}, but the table has all {LAST_ORDER} orders.",
+            f"Your result is {missing:g}, but the table has all {LAST_ORDER} orders.",
             "How many of orders 1 to 200 are not in the table.",
         )
     if not has_connected_since(region, cluster, until):

@@ -58,8 +58,8 @@ _LONG_COOLDOWN = policy_code(ScaleOutCooldown=YEAR_SECONDS)
     prediction=Prediction(
         "abc",
         "b",
-        "A cooldown doesn't block a scale-out to more readers than the previous one [6.9]. It only takes the time "
-        "for the alarm to fire, and for the reader to start.",
+        "A cooldown doesn't block a scale-out to more readers than the previous one [6.9]. The reader comes "
+        "as soon as the alarm has fired and the instance has started.",
         tempting="**a**. People assume that the cooldown is a fixed delay.",
         ask="Why should a growing load override the cooldown?",
         question="Auto scaling has just added a reader, and its scale-out cooldown is **very long**. The load keeps "
@@ -87,7 +87,7 @@ def check_cooldown(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             name,
             f"The policy's ScaleOutCooldown is {'not set' if cooldown is None else cooldown}.",
-            "The long cooldown from the task, after a scale-out.",
+            "A cooldown of a year after a scale-out, in seconds.",
             explanation,
         )
     verify_unchanged_limit_and_target(region)

@@ -41,7 +41,7 @@ def sell(session, sale, customer):
             + _TEST_RETRIES,
             "`sell` must not return until the sale is committed. After `OC000`, the transaction is gone, so a second "
             "`commit` on its own succeeds and stores nothing. Repeat both the sale and `session.commit()`. If you "
-            "limit the attempts, allow at least six, and raise the error after the last one.",
+            "limit the attempts, allow at least 24, and raise the error after the last one.",
         ),
         "went-away": Wrong(
             "def sell(session, sale, customer):\n    sale(session, customer)\n    session.commit()\n"
@@ -143,6 +143,11 @@ def check_retry_on_conflict(region: RegionView, evidence: Evidence) -> Passed:
         )
     trial_summary = _verify_rival_trials(region, int(parse_number(trial.get("sales", 0), 'trial["sales"]')))
     conflicts = sum(item.outcome == CONFLICT for item in sales)
+    if gave_up := parse_number(trial.get("gave_up", 0), "trial"):
+        seen += (
+            f" But `sell` gave up for {gave_up:g} of them, who got a ticket only because the lab called it again. "
+            "Allow more attempts, and wait between them."
+        )
     return Passed(
         f"{seen} {conflicts} attempts failed with `OC000`, and were retried. {trial_summary}".rstrip()
     )

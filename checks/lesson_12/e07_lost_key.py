@@ -39,13 +39,13 @@ _START_CLUSTER = (
         ),
         "key-still-off": Wrong(
             _DISABLE_KEY + _WAIT_UNTIL_INACCESSIBLE,
-            "The key is still disabled, so nobody can read the volume. Keep the lines that you have. Below them, "
-            "enable the key, and then start the cluster.",
+            "The key is still disabled, so nobody can read the volume. Right after the wait for "
+            "`inaccessible`, enable the key, and then start the cluster.",
         ),
         "not-started": Wrong(
             _DISABLE_KEY + _WAIT_UNTIL_INACCESSIBLE + _ENABLE_KEY,
-            "The key is enabled, but an inaccessible cluster doesn't start on its own. Keep the lines that you have. "
-            "Below them, call `rds.start_db_cluster`, and wait until the cluster is available.",
+            "The key is enabled, but an inaccessible cluster doesn't start on its own. Right after "
+            "`kms.enable_key`, add `rds.start_db_cluster`. Only then wait until the cluster is available.",
         ),
     },
     prediction=Prediction(

@@ -21,6 +21,7 @@ It counts in both tables, because a later ride moves the rows from `report` to `
 """
 
 _INSERT = '"insert into report values (%s, %s)'
+_TRANSIENT_ERRORS = "(psycopg.OperationalError, psycopg.errors.ReadOnlySqlTransaction)"
 _ON_CONFLICT = " on conflict do nothing"
 
 
@@ -65,6 +66,11 @@ def _report_code(loop: str, host: str = "WRITER", conflict_clause: str = _ON_CON
             "The last stored report is one that is sent twice. A loop that retries a duplicate key error never ends. "
             "Use `on conflict do nothing`.",
         ),
+        "raises": Wrong(
+            _report_code("while True", conflict_clause="").replace("psycopg.Error", _TRANSIENT_ERRORS),
+            "Those reports arrived twice, and the second insert failed on the primary key. The same happens if a "
+            "retry follows an insert that was stored. Make the insert idempotent, with `on conflict do nothing`.",
+        ),
         "one-machine": Wrong(
             'INSTANCE = bikes.instances()[bikes.writer()]["Endpoint"]["Address"]\n'
             + _report_code("while True", host="INSTANCE"),
@@ -75,7 +81,7 @@ def _report_code(loop: str, host: str = "WRITER", conflict_clause: str = _ON_CON
     prediction=Prediction(
         "abc",
         "b",
-        "Every committed report is kept. Those sent during the downtime got an error, and were never sent again.",
+        "Every committed report is kept. Without retries, those sent during the downtime fail, and are lost.",
         tempting="**c**. That's true of asynchronous replicas, but Aurora's readers share the writer's storage.",
         ask="Who is responsible for a report that got an error: the client or the database?",
         question="Rental bikes send reports to Aurora, and never retry after an error. The writer fails, and a "
@@ -123,8 +129,24 @@ def check_az_outage_survived(region: RegionView, _evidence: Evidence) -> Passed:
             f"Recovery within {MAX_DOWNTIME_SECONDS} s.",
             "Keep the pause between attempts short.",
         )
+    if rejected := _list_failed_calls(region, ride.first_number, ride.last_number):
+        raise Mistake(
+            "raises",
+            f"{seen} None is missing, but `report` raised an error for {format_report_numbers(rejected)}.",
+            "`report` returns without an error if its row is in the table.",
+        )
     seen = (
         f"{seen} None is missing. {failed_zones[0]} failed, and the longest time without a report was "
         f"{downtime:.1f} s."
     )
     return Passed(f"{seen} {verify_trials(partial(query_writer, region), TRIAL_ROW_COUNT_SQL)}".rstrip())
+
+
+def _list_failed_calls(region: RegionView, first: int, last: int) -> list[int]:
+    """Return the numbers of the reports that were sent twice, and whose call raised an error."""
+    if query_writer(region, "select to_regclass('failed_call')::text") == [(None,)]:
+        return []
+    query = f"select distinct number from failed_call where number between {first} and {last} order by 1"
+    return [
+        number for (number,) in query_writer(region, query) if number % DUPLICATE_PERIOD == DUPLICATE_OFFSET
+    ]

@@ -30,7 +30,7 @@ lab.query(host, "select pg_terminate_backend(pid) from pg_stat_activity where {w
     ],
     wrong={
         "still-there": Wrong(
-            'hammer.query("vacuum full lots")\n',
+            'hammer.query("vacuum freeze lots")\n',
             "No kind of vacuum can remove rows that a session still needs. Which reader has the lowest "
             "`feedback_xmin`? Its sessions show up only in its own `pg_stat_activity`.",
         ),
@@ -38,7 +38,7 @@ lab.query(host, "select pg_terminate_backend(pid) from pg_stat_activity where {w
             _terminate_sessions_code("state = 'idle in transaction'"),
             (
                 "The program `guide` doesn't block vacuum, so it should stay connected. End only the session that "
-                "has a `backend_xmin`."
+                "has a `backend_xmin`. (`vacuum full` would end both, because it needs an exclusive lock.)"
             ),
         ),
         "not-yet": Wrong(

@@ -24,6 +24,7 @@ class Attempt:
     """The latest run of an answer cell."""
 
     failure: str
+    faults: frozenset[Fault] = frozenset()
     has_failed_check: bool = False
 
 
@@ -63,12 +64,13 @@ class CellLog:
         if cell is not None and cell.role == "given" and self._new_faults:
             self._given_faults = self._new_faults
             self._checked_exercise = ""
+        faults = frozenset(self._new_faults)
         self._new_faults = set()
         if cell is None:
             self._attempts.clear()
             self._has_run_own_cell = True
         elif cell.role == "answer":
-            self._attempts[cell.exercise] = Attempt(failure)
+            self._attempts[cell.exercise] = Attempt(failure, faults)
             self._last_failure = ""
         else:
             # An exercise may need a given cell to run between its answer and its check.
@@ -88,6 +90,10 @@ class CellLog:
             self._given_faults = {(kind, name) for kind, name in self._given_faults if kind == "region"}
         self._checked_exercise = exercise
         if passed:
+            # The next exercise may begin with an outage that the right answer has left.
+            if (solved := self._attempts.get(exercise)) and solved.faults:
+                self._given_faults |= solved.faults
+                self._checked_exercise = ""
             if self._has_run_own_cell:
                 self._with_own_cells.add(exercise)
             self._has_run_own_cell = False

@@ -265,13 +265,14 @@ class TicketSalesScenario:
     def sell_tickets(self, sell: Sell, sale: Sale, clients: int = CLIENTS) -> None:
         """Cancel all earlier sales, and call `sell` for 24 customers from concurrent clients. Print the result."""
         self._run_clients(sell, sale, clients)
+        turned_away = len(set(self._turned_away))
         print_line(
-            f"sell() returned without an error for {self._confirmed} of {CUSTOMERS} customers. "
+            f"sell() returned without an error for {max(0, self._confirmed - turned_away)} of {CUSTOMERS} customers. "
             f"Attempts: {len(self._attempts)}."
         )
-        if self._turned_away:
+        if turned_away:
             print_line(
-                f"But it first gave up for {pluralize(len(set(self._turned_away)), 'customer')}, and the lab called "
+                f"It gave up for {pluralize(turned_away, 'customer')}, so the lab called "
                 "it again. Real customers would have seen an error: allow more attempts, and wait between them."
             )
 
@@ -282,7 +283,7 @@ class TicketSalesScenario:
         trials = run_conflict_trials(sell, sale, self._connect)
         self.sell_tickets(sell, sale)
         self.plot_attempts("With your retry loop")
-        return {**trials, "confirmed": self._confirmed}
+        return {**trials, "confirmed": self._confirmed, "gave_up": len(set(self._turned_away))}
 
     def compare(self, sell: Sell, sales: Mapping[str, Sale]) -> None:
         """Run each of the labeled sales with 1, 4 and 8 clients, and plot the attempts per customer."""

@@ -83,6 +83,8 @@ class BikeRentalScenario(Scenario):
             print_line(f"The AZ has recovered. Now the new writer, {cluster.writer()}, crashes.")
             self._fail_writer("instance", cluster.writer())
             poll_while_pending(self._pending_report_reason, RECOVERY_SECONDS)
+        cluster.query("create table if not exists failed_call (number integer)")
+        cluster.query("insert into failed_call select unnest(%s::int[])", [number for number, _ in errors])
         self.plot_reports()
         print_line(f"Calls that raised an error: {len(errors)}")
         for number, message in errors[:3]:

@@ -73,7 +73,11 @@ STEP_TEXTS = {
         "restarted",
         "No reader takes over. After {outage:.2f} s, {name} runs again, and the volume has every confirmed commit.",
     ),
-    "last-deleted": ("Deletion", "to be deleted", "{name}, the cluster's only instance, is being deleted."),
+    "last-deleted": (
+        "Deletion",
+        "the only instance",
+        "{name}, the cluster's only instance, is being deleted.",
+    ),
     "emptied": (
         "No instance",
         "",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 
 from aurora_lab.common.wording import join_names
@@ -19,6 +20,8 @@ from aurora_lab.course.views.text_map import (
 
 MAX_SENTENCES = 3
 """The limit for one caption. The picture shows the rest, and a longer one is hard to follow with a screen reader."""
+GENERATED_NAME = re.compile(r"application-autoscaling-[0-9a-f-]{31}([0-9a-f]{5})")
+"""Matches the name of a reader that auto scaling has added, and captures the end that its box shows."""
 STATUS_PHRASES = {
     "creating": "is being created",
     "deleting": "is being deleted",
@@ -49,14 +52,18 @@ def describe_changes(before: Sequence[LiveState], after: Sequence[LiveState]) ->
     """Return a sentence for each of the most important changes between two results of `select_databases`."""
     old = {_subject(item): item for item in before}
     sentences: list[str] = []
+    known = {server["id"] for item in before for server in item["instances"]}
+    remaining = {server["id"] for item in after for server in item["instances"]}
     for item in after:
-        previous = old.pop(_subject(item), None)
-        sentences += (
-            _database_changes(previous, item) if previous else [_describe_status(item, item["status"])]
-        )
+        if previous := old.pop(_subject(item), None):
+            sentences += _database_changes(previous, item, remaining)
+        elif item.get("is_rds") and item["id"] in known:
+            sentences.append(f"{item['id']} is no longer a replica, but a database of its own.")
+        else:
+            sentences.append(_describe_status(item, item["status"]))
     # A database also disappears when it is renamed, and for a moment when the lab undoes a cell.
     sentences += [f"{name} has been deleted." for name, item in old.items() if item["status"] == "deleting"]
-    return list(dict.fromkeys(sentences))[:MAX_SENTENCES]
+    return [GENERATED_NAME.sub(r"…\1", text) for text in dict.fromkeys(sentences)][:MAX_SENTENCES]
 
 
 def _subject(item: LiveState) -> str:
@@ -74,7 +81,7 @@ def _writer_id(cluster: LiveState) -> str | None:
     return next((item["id"] for item in cluster["instances"] if item["role"] == WRITER), None)
 
 
-def _database_changes(old: LiveState, new: LiveState) -> Iterator[str]:
+def _database_changes(old: LiveState, new: LiveState, remaining: set[str]) -> Iterator[str]:
     for first, second, state in ((old, new, "down"), (new, old, "back")):
         yield from (
             f"{place} is {state}." for place in format_outages(second) if place not in format_outages(first)
@@ -92,7 +99,6 @@ def _database_changes(old: LiveState, new: LiveState) -> Iterator[str]:
         and old_targets.get(route.label) != set(route.instances)
     ]
     yield from (sentence for kind, sentence in moves if kind == WRITER)
-    remaining = {item["id"] for item in new["instances"]}
     yield from (
         f"{_subject(item)} has been deleted." for name, item in instances.items() if name not in remaining
     )

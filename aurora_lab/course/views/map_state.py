@@ -79,7 +79,7 @@ def _is_lessons(database: LiveState, lesson: str) -> bool:
 
 
 def _mark_cut_off_secondaries(clusters: list[Document]) -> None:
-    """A secondary's readers report their lag behind its own storage, which says nothing about a lost primary."""
+    """Also hide the lag of a secondary's readers. It is behind their own storage, and not behind the primary."""
     members = [item for item in clusters if "global" in item]
     lost = {
         item["global"]["id"]
@@ -89,6 +89,7 @@ def _mark_cut_off_secondaries(clusters: list[Document]) -> None:
     for item in members:
         if item["global"]["id"] in lost and not item.get("is_region_down"):
             item["problem"] = "The primary's Region is down. What hadn't arrived from there is missing here."
+        if not item["global"]["is_primary"]:
             for instance in item["instances"]:
                 instance["lag_ms"] = None
 

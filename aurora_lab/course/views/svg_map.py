@@ -62,9 +62,9 @@ class _Canvas:
 
     def write(self, text: str, *, size: int = FONT_SIZE, bold: bool = False) -> None:
         """Add centered text. It is wrapped and not truncated, because it may say what to do."""
-        for line in wrap(
-            text, int(chars_that_fit(self.width - 4 * MARGIN, size, bold)), break_on_hyphens=False
-        ):
+        max_chars = int(chars_that_fit(self.width - 4 * MARGIN, size, bold))
+        has_long_word = any(len(word) > max_chars for word in text.split())
+        for line in wrap(text, max_chars, break_on_hyphens=has_long_word):
             self.y += size + 3
             self.parts.append(svg_text(self.width / 2, self.y - 3, line, size, bold=bold, anchor="middle"))
 

@@ -169,7 +169,7 @@ def format_replication(first: LiveState, second: LiveState) -> tuple[str, bool]:
     if down := [item["region"] for item in (primary, secondary) if item.get("is_region_down")]:
         return f"no replication: {down[0]} is down", False
     lag = secondary["global"].get("lag_ms")
-    suffix = "" if lag is None else f", lag {format_lag(lag)}"
+    suffix = "" if lag is None else f", lag {format_lag(lag)}" if lag else ", caught up"
     return f"replication to {secondary['region']}{suffix}", True
 
 

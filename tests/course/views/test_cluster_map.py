@@ -449,3 +449,12 @@ def on_map(*databases: dict[str, Any]) -> list[Any]:
 )
 def test_caption_has_the_most_important_changes(before, after, caption: str) -> None:
     assert " ".join(describe_changes(on_map(*before), on_map(*after))) == caption
+
+
+def test_promoted_replica_is_not_reported_as_deleted() -> None:
+    shop = instance("shop", "primary", 0, leads_to=["shop"])
+    copy = instance("copy", "primary", 1, leads_to=["copy"])
+    before, after = (
+        select_databases(region_state(databases=[shop, copy | fields])) for fields in ({"source": "shop"}, {})
+    )
+    assert describe_changes(before, after) == ["copy is no longer a replica, but a database of its own."]
