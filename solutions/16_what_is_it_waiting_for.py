@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "16"
 #     title: What is it waiting for?
-#     minutes: 45
+#     minutes: 40
 #     objectives:
 #       - read a plot of database load, and tell what the sessions are waiting for
 #       - find the session or statement that blocks all the others
@@ -33,9 +33,9 @@
 # %% [markdown] tags=["instructor"]
 # | exercise | 16.1 | 16.2 | 16.3 | 16.4 | 16.5 | 16.6 | 16.7 | 16.8 | 16.9 |
 # |---|---|---|---|---|---|---|---|---|---|
-# | minutes | 11 | 8 | 9 | 6 | 11 | 6 | 8 | 10 | 8 |
+# | minutes | 9 | 7 | 8 | 6 | 10 | 6 | 8 | 10 | 8 |
 #
-# 16.6 to 16.9 are optional, and don't count toward the 45 minutes. People who run databases shouldn't skip the
+# 16.6 to 16.9 are optional, and don't count toward the 40 minutes. People who run databases shouldn't skip the
 # last three.
 
 # %%
@@ -70,7 +70,8 @@ lab.plot_load("pizza-1", minutes=0.25)
 # statement and are waiting for its result. The average count is the **database load** [7.47].
 #
 # The plot splits the load by **wait event**, which names what a session is waiting for. `CPU` means that it's working.
-# The list below the plot shows the top statements by load.
+# The list below the plot shows the top statements by load. The lab rebuilds the tables before each incident, so
+# ignore a `drop table`, `create index` or `vacuum` that you didn't run.
 
 # %% [markdown]
 # ## 1 · Everything is slow

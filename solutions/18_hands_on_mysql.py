@@ -5,13 +5,13 @@
 #   aurora_lab:
 #     lesson: "18"
 #     title: Hands-on with Aurora MySQL
-#     minutes: 60
+#     minutes: 45
 #     objectives:
 #       - import a dump into Aurora MySQL without root privileges
 #       - add a reader, and explain why it doesn't need the binlog
 #       - make a client with a long-lived connection survive a failover
 #       - rewind a cluster with Backtrack, and say what you lose
-#     when_late: Skip 18.5. Nothing later depends on it. 18.3 and 18.7 are optional, beyond the 60 minutes.
+#     when_late: Skip 18.5. Nothing later depends on it. 18.3 and 18.7 are optional, beyond the 45 minutes.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -34,7 +34,7 @@
 # %% [markdown] tags=["instructor"]
 # | exercise | 18.1 | 18.2 | 18.3 | 18.4 | 18.5 | 18.6 | 18.7 |
 # |---|---|---|---|---|---|---|---|
-# | minutes | 11 | 14 | 11 | 11 | 13 | 11 | 11 |
+# | minutes | 8 | 10 | 11 | 8 | 11 | 8 | 11 |
 #
 # 18.3 and 18.7 are optional, and 18.7 needs 18.3. Each machine downloads MySQL once, so have a large class run the first
 # cell the day before. On a Mac without Xcode's command line tools, the first cluster also downloads a C compiler.

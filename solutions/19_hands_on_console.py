@@ -158,8 +158,8 @@ print("reader endpoint:", cluster["ReaderEndpoint"])
 # ### 19.2 Connect with psql
 #
 # Sell the first tickets. In the answer cell, run these two statements through the cluster endpoint. For each one, type
-# `psql -h "$WRITER" -c "..."` on its own line, replacing the dots with the statement. Keep the double quotes: with
-# single quotes there, the shell would remove those around the names.
+# `psql -h "$WRITER" -c "..."` on its own line, replacing the dots with the statement. Keep the double quotes,
+# because the SQL itself contains single quotes.
 #
 # ```sql
 # create table tickets (visitor text)
@@ -455,7 +455,8 @@ lab.map("museum")
 # %% [markdown]
 # ## 7 · Delete the cluster
 #
-# The drills have swapped the roles. This cell gives everybody the same writer.
+# The drills have moved the writer. This cell fails over if necessary, so that the steps that you record next also fit
+# when a grader runs your notebook.
 
 # %%
 museum = lab.cluster("museum")

@@ -17,7 +17,7 @@ from .common import (
 
 PROPOSED_NAME = "database-1"
 _PRODUCTION_SETTINGS = 'DeletionProtection=True, StorageType="aurora-iopt1"'
-START_OVER = "Delete its instances and then the cluster (Actions > Delete), clear the answer cell, and"
+START_OVER = "Delete its instances, and then the cluster without a final snapshot. Clear the answer cell, and"
 
 
 def _create_cluster_code(name: str = CLUSTER, login: str = f'MasterUserPassword="{PASSWORD}"') -> str:

@@ -359,7 +359,11 @@ class LessonPage {
     const { exercise } = markOf(cell);
     const added = consoleHistory().filter(({ cli }) => !this.#knownActions.has(cli));
     for (const { cli } of added) this.#knownActions.add(cli);
-    this.#actionsByExercise.set(exercise, [...(this.#actionsByExercise.get(exercise) ?? []), ...added]);
+    const actions = [...(this.#actionsByExercise.get(exercise) ?? []), ...added];
+    // If the learner has deleted a cluster and started over, the first try isn't part of the answer.
+    const deletion = actions.findLastIndex(({ cli }) => /delete-db-cluster\s/.test(cli));
+    const restart = actions.findIndex(({ cli }, at) => at > deletion && /create-db-cluster\s/.test(cli));
+    this.#actionsByExercise.set(exercise, deletion >= 0 && restart >= 0 ? actions.slice(restart) : actions);
     this.#schedule();
   }
 
