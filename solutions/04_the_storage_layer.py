@@ -299,7 +299,7 @@ lab.check("04.4")
 # %% [markdown]
 # A large volume has many protection groups, so the map shows two more positions. Up to the **VCL** (volume complete
 # LSN), the log has no gap in any group [2.24]. One change can take several records, so the VCL may fall in the
-# middle of one. The **VDL** (volume durable LSN) is the end of the last complete change. A crash keeps the log up to there
+# middle of a change. The **VDL** (volume durable LSN) is the end of the last complete change. A crash keeps the log up to there
 # [2.28]. Aurora confirms a commit once the VDL has reached the commit's own log
 # record [2.29]. Watch both move when the nodes come back:
 
@@ -687,7 +687,7 @@ lab.restore_storage(WRITER)
 lab.check("04.10")
 
 # %% [markdown]
-# Commits stop at the third failure, whichever nodes you choose. Queries never did.
+# Commits stop at the third failure, whichever nodes you choose. Queries were answered each time.
 #
 # **The lab can't show a read that waits for storage.** Its instances keep all pages in their own files, so they'd
 # answer with no nodes at all. On AWS, a page that isn't in the cache has to come from a storage node [2.34]. AWS

@@ -631,7 +631,7 @@ lab.progress()
 # A global database needs memory-optimized classes [9.18], and RDS can't manage its password [7.45]. Run
 # `read -rs PGPASSWORD; export PGPASSWORD`, and type one: that keeps it out of your shell's history.
 #
-# Your account must be allowed to use two Regions, which one from AWS's new sign-up isn't [19.12]. Put yours into the first
+# You need two Regions, and an account from AWS's new sign-up may use only one [19.12]. Put yours into the first
 # line. This leaves out the network, deletion protection and alarms: see "Before production" in the manual. The two
 # instances cost about \$0.55 an hour (us-east-1, 2026-03) [8.18].
 #

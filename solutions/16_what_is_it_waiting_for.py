@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "16"
 #     title: What is it waiting for?
-#     minutes: 40
+#     minutes: 45
 #     objectives:
 #       - read a plot of database load, and tell what the sessions are waiting for
 #       - find the session or statement that blocks all the others
@@ -33,9 +33,9 @@
 # %% [markdown] tags=["instructor"]
 # | exercise | 16.1 | 16.2 | 16.3 | 16.4 | 16.5 | 16.6 | 16.7 | 16.8 | 16.9 |
 # |---|---|---|---|---|---|---|---|---|---|
-# | minutes | 9 | 7 | 8 | 6 | 10 | 6 | 8 | 10 | 8 |
+# | minutes | 11 | 8 | 9 | 6 | 11 | 6 | 8 | 10 | 8 |
 #
-# 16.6 to 16.9 are optional, and don't count toward the 40 minutes. People who run databases shouldn't skip the
+# 16.6 to 16.9 are optional, and don't count toward the 45 minutes. People who run databases shouldn't skip the
 # last three.
 
 # %%
@@ -102,7 +102,7 @@ lab.reveal("16.1")
 #
 # For each incident, the check asks three questions:
 #
-# 1. **Did you find the cause?** Put the wait event and the program in `cause_1`, as in `"XactSync", "loyalty"`.
+# 1. **Did you find the cause?** Put the wait event and the program in `cause_1`, as in `"relation", "loyalty"`.
 # 2. **Does the fix work?** The lookups need an index on `orders`. `pizza.query("...")` runs SQL as the tables' owner.
 # 3. **Did it disrupt other clients?** The tills must be able to insert into `orders` at all times, **even while you
 #    build the index**.
@@ -122,11 +122,11 @@ time.sleep(6)
 lab.plot_load("pizza-1", minutes=0.5)  # before and after
 
 # %% [markdown]
-# The table fits in memory, so nobody waited for storage. Each lookup simply scanned 60,000 rows. A larger instance
+# The table fits in memory, so the lookups never waited for storage. Each one simply scanned 60,000 rows. A larger instance
 # would only have hidden the problem until the table grew again.
 #
 # A plain `create index` blocks writes to the table until it finishes [7.50]. Here that takes a moment, but on a large
-# table it can take an hour.
+# table it can take an hour. `create index concurrently` lets the writes go on.
 
 # %% [markdown] tags=["instructor"]
 # **16.1.** Expect a plain `create index` at first; the check's feedback explains the problem. Ask how long their
@@ -360,7 +360,7 @@ lab.check("16.4")
 # %% [markdown]
 # ## 5 · A report and a schema change
 #
-# The accountant's report reads all orders, and runs for hours. That has never bothered the tills. Then somebody starts
+# The accountant's report runs for hours, as a series of long queries on the orders. That has never bothered the tills. Then somebody starts
 # a **migration** that adds a column to `orders`, which normally takes a moment.
 #
 # **Predict.** The migration has to wait for the report. What happens to the tills?
@@ -387,7 +387,7 @@ lab.reveal("16.5")
 #
 # 1. Name the cause in `cause_5`. Which program is blocking the tills?
 # 2. Unblock the tills, without ending the report.
-# 3. Add the column yourself: `alter table orders add column gift boolean`. The report releases its lock now and then,
+# 3. Add the column yourself: `alter table orders add column gift boolean`. The report releases its lock between queries,
 #    so retry in a loop, and keep each attempt short.
 #
 # After `set lock_timeout = '300ms'`, a statement fails if it waits that long for a lock. The setting only applies to
@@ -636,8 +636,6 @@ lab.check("16.9")
 # ## The whole evening
 #
 # Here are all the incidents in one plot. Can you tell them apart by their wait events?
-#
-# For more practice, start incident 1 or 2 again with another `seed`. A different program may be the cause.
 
 # %%
 lab.plot_load("pizza-1", minutes=60)

@@ -5,13 +5,13 @@
 #   aurora_lab:
 #     lesson: "18"
 #     title: Hands-on with Aurora MySQL
-#     minutes: 45
+#     minutes: 50
 #     objectives:
 #       - import a dump into Aurora MySQL without root privileges
 #       - add a reader, and explain why it doesn't need the binlog
 #       - make a client with a long-lived connection survive a failover
 #       - rewind a cluster with Backtrack, and say what you lose
-#     when_late: Skip 18.5. Nothing later depends on it. 18.3 and 18.7 are optional, beyond the 45 minutes.
+#     when_late: Skip 18.5. Nothing later depends on it. 18.3 and 18.7 are optional, beyond the 50 minutes.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -34,7 +34,7 @@
 # %% [markdown] tags=["instructor"]
 # | exercise | 18.1 | 18.2 | 18.3 | 18.4 | 18.5 | 18.6 | 18.7 |
 # |---|---|---|---|---|---|---|---|
-# | minutes | 8 | 10 | 11 | 8 | 11 | 8 | 11 |
+# | minutes | 9 | 11 | 11 | 9 | 12 | 9 | 11 |
 #
 # 18.3 and 18.7 are optional, and 18.7 needs 18.3. Each machine downloads MySQL once, so have a large class run the first
 # cell the day before. On a Mac without Xcode's command line tools, the first cluster also downloads a C compiler.
@@ -302,7 +302,7 @@ lab.check("18.4")
 # table, not from `show replica status` [12.23].
 #
 # **The lab differs here.** It runs ordinary MySQL, which can't share a volume. Its reader is an ordinary replica, and
-# its binlog is always on, as the second command shows:
+# its binlog is always on. The second command shows a relay log, which wouldn't exist on AWS:
 
 # %% language="bash"
 # mysql -h "$READER" -u teacher -t -e "select server_id, replica_lag_in_milliseconds

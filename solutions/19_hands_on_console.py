@@ -379,8 +379,8 @@ lab.reveal("19.8")
 # %% [markdown]
 # ### 19.8 Survive a failover
 #
-# Change `take_orders`, so that it keeps going, and stores **every number exactly once**. Each run starts without a
-# table. Decide what to do with these facts:
+# Change `take_orders`, so that it keeps going, and stores **every number exactly once**. Each run starts with an empty
+# database. Decide what to do with these facts:
 #
 # - A failover causes `psycopg.OperationalError` or `psycopg.errors.ReadOnlySqlTransaction`.
 # - A broken connection stays broken. After `session.close()`, `session.closed` is true.

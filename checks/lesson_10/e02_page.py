@@ -152,7 +152,7 @@ def check_read_your_writes(region: RegionView, evidence: Evidence) -> Passed:
     if ireland_connections < len(pages):
         raise Mistake(
             "everybody-crosses",
-            f"{len(pages)} fans browsed before they bought. Only {ireland_connections} of those reads went to "
+            f"{len(pages)} fans browsed before they bought, and {ireland_connections} of those reads went to "
             "Ireland.",
             expected,
         )

@@ -91,7 +91,7 @@ def sell(session, sale, customer):
             session.rollback()
 """
             + _TEST_RETRIES,
-            "Your `sell` also retries after errors that will never go away. With a real typo, it would loop forever "
+            "Your `sell` also retries after errors that will never go away. With a real typo, it would keep retrying "
             "and hide the cause. Catch only `SerializationFailure`.",
         ),
     },

@@ -39,8 +39,8 @@ auction.run_rival_bids(wrong_bid, wrong_catalog)
     wrong={
         "taken": Wrong(
             _bidding_code("Routed()", "Routed()"),
-            "A reader doesn't have Ann's bid yet when Bo's arrives. `bid` has to run both its `select` and its "
-            "`insert` on the writer.",
+            "A reader doesn't have Ann's bid yet when Bo's arrives, and no pause is always long enough, because the "
+            "lag has no limit. `bid` has to run both its `select` and its `insert` on the writer.",
         ),
         "catalog-from-the-writer": Wrong(
             _bidding_code("Session(ON_WRITER)", "Session(ON_WRITER)"),

@@ -110,5 +110,5 @@ def check_custom_endpoint(region: RegionView, evidence: Evidence) -> Passed:
             "It also uses readers that come later.",
         )
     return Passed(
-        f"{report.answered} visitors were routed away from `{REPORT_READER}`, and nobody had to wait."
+        f"{report.answered} visitors were routed away from `{REPORT_READER}`, and nobody waited for the report."
     )

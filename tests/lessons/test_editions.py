@@ -17,6 +17,7 @@ from aurora_lab.course.formats.editions import (
     read_stamp,
     select_edition,
 )
+from aurora_lab.course.formats.lesson_source import ANSWER_PROMPT
 from aurora_lab.course.formats.plaintext import notebook_to_text, text_to_notebook
 from aurora_lab.course.places import CoursePaths, find_places
 from aurora_lab.grader.lesson_info import read_core
@@ -54,9 +55,9 @@ def edit_and_build(course, old, new):
 
 
 def list_code(notebook):
-    """Two editions may differ only in where the comment "Your answer goes here" stands."""
+    """Two editions may differ only in whether and where the comment "Your answer goes here" stands."""
     return [
-        (notebooks.cell_mark(cell), sorted(cell.source.strip().splitlines()))
+        (notebooks.cell_mark(cell), sorted(cell.source.replace(ANSWER_PROMPT, "").split()))
         for cell in notebook.cells
         if cell.cell_type == "code"
     ]

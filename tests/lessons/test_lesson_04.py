@@ -211,12 +211,13 @@ def outage(start: float, *steps: str) -> dict[float, str]:
         ("c2 c1 b2 b1", (11, 13, 15, 17), "passed"),
         ("a1 a2 b1 b2 c1 c2", (11, 13, 15, 17, 19, 21), "passed"),
         ("a1 a2 b1 b2", (9, 11, 13, 15), "stopped-early"),
-        ("a1 a2 b1 b2", (11, 15, 17), "skipped-a-step"),
+        ("a1 a2 b1 b2", (15, 17), "passed"),
+        ("a1 a2 b1 b2", (11, 13, 17), "skipped-a-step"),
         ("a1 +a1 a2 +a2 b1 +b1 b2 +b2", (11, 15, 19, 23), "stopped-early"),
         ("", (), "no-probe"),
     ],
 )
-def test_any_four_nodes_count_if_each_is_followed_by_a_probe(steps, probes, expected) -> None:
+def test_any_four_nodes_count_with_a_probe_below_each_quorum(steps, probes, expected) -> None:
     assert verdict("04.10", fake_region(outage(10, *steps.split()), {}, *probes)).startswith(expected)
 
 

@@ -45,6 +45,8 @@ def stub_region(
             raise writes
         if "distinct" in query:
             return list({(number,) for _, _, number in writes})[:2]
+        if "from ending" in query:
+            return [("", True, False, "", "")]
         if "trials" in query:
             return [(stopped_by,)]
         return [(START.timestamp() + at, operation, number) for at, operation, number in writes]

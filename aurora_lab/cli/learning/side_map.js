@@ -174,6 +174,7 @@ export async function createPlugins(library) {
       if (widget !== shell.currentWidget || !widget?.sessionContext) return;
       const lesson = lessonOf(widget);
       widget.sessionContext.statusChanged.connect(onKernelStatus);
+      if (widget !== notebook && LESSONS_WITHOUT_MAP.includes(lesson) && !panel.isVisible) shell.collapseLeft();
       notebook = widget;
       poller.follow(lesson);
       if (lesson) openIfWanted();

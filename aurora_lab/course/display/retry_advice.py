@@ -31,7 +31,7 @@ def retry_rows(
         ["After a correction, run your answer and the cells up to this check."] if has_cells_between else []
     )
     if can_undo and will_undo:
-        advice.append("Edit your answer, and keep its correct steps. The lab undoes its last run first.")
+        advice.append("Correct your answer in its cell, and keep any steps that were right.")
     if not can_undo and failures >= FAILURES_BEFORE_START_OVER:
         editor = (
             "In this editor, the lab can't undo your answer's last run."

@@ -236,7 +236,7 @@ class AutoScalingScenario(Scenario):
         if change_minutes or not stable_polls:  # otherwise it was all over before the watch began
             plot_readers(samples, alarms["High"]["Threshold"] if "High" in alarms else None)
         count = samples[-1].readers
-        when = f", since minute {round(change_minutes[-1])}" if change_minutes else ""
+        when = f" after {pluralize(round(change_minutes[-1]), 'minute')}" if change_minutes else ""
         print_line(f"{pluralize(count, 'reader')}{when}")
         if not stable_polls and not (limit and count == limit.readers):
             print_line(f"After {minute:.0f} minutes, {_explain_unfinished_scaling(count, number)}")

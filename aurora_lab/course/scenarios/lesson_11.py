@@ -248,6 +248,7 @@ class TicketSalesScenario:
     def __init__(self, connect: Callable[..., Any]) -> None:
         self._connect = connect
         self._attempts: list[SaleAttempt] = []
+        self._served: set[str] = set()
         self._turned_away: list[str] = []
         """A customer for each time that `sell` gave up, and the lab called it again."""
 
@@ -265,14 +266,14 @@ class TicketSalesScenario:
     def sell_tickets(self, sell: Sell, sale: Sale, clients: int = CLIENTS) -> None:
         """Cancel all earlier sales, and call `sell` for 24 customers from concurrent clients. Print the result."""
         self._run_clients(sell, sale, clients)
-        turned_away = len(set(self._turned_away))
+        turned_away = set(self._turned_away)
         print_line(
-            f"sell() returned without an error for {max(0, self._confirmed - turned_away)} of {CUSTOMERS} customers. "
+            f"sell() returned without an error for {len(self._served - turned_away)} of {CUSTOMERS} customers. "
             f"Attempts: {len(self._attempts)}."
         )
         if turned_away:
             print_line(
-                f"It gave up for {pluralize(turned_away, 'customer')}, so the lab called "
+                f"It gave up for {pluralize(len(turned_away), 'customer')}, so the lab called "
                 "it again. Real customers would have seen an error: allow more attempts, and wait between them."
             )
 
@@ -388,6 +389,7 @@ class TicketSalesScenario:
             raise ValueError(f"clients must be between 1 and {CUSTOMERS}, not {clients}.")
         self._cancel_sales()
         self._attempts = []
+        self._served = set()
         self._turned_away = []
         # Connecting takes longer than a sale, so connect first. Otherwise the clients might not overlap.
         with ExitStack() as stack:
@@ -427,6 +429,7 @@ class TicketSalesScenario:
                     raise
             else:
                 is_confirmed = True
+                self._served.add(customer)
             break
         times.append(time.monotonic())
         self._attempts.extend(

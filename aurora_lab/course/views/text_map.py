@@ -66,9 +66,12 @@ def select_databases(state: LiveState, cluster: str | None = None) -> list[LiveS
     databases = (
         [item for item in state["clusters"] if item["id"] == cluster] if cluster else state["clusters"] + rds
     )
-    return sorted(
+    databases = sorted(
         databases, key=lambda item: (item.get("is_lessons", False), item.get("created_at", "")), reverse=True
     )
+    # Two pictures are in view, and a clone or a green cluster makes sense only beside its source.
+    source = databases[0].get("source_cluster") if databases else None
+    return databases[:1] + sorted(databases[1:], key=lambda item: item["id"] != source)
 
 
 def _rds_servers(item: LiveState) -> Iterator[LiveState]:

@@ -146,7 +146,7 @@ def test_number_of_clients_is_limited_by_the_customers(shop, clients):
 
 @pytest.mark.parametrize(
     ("attempts", "conflicts", "confirmed", "total"),
-    [(1, 1, 23, 24), (5, 5, 23, 28), (6, 6, 24, 30), (6, 24, 23, 47)],
+    [(1, 1, 23, 24), (5, 5, 23, 28), (6, 6, 23, 30), (6, 24, 23, 47)],
 )
 def test_customer_tries_again_only_if_sell_has_made_six_attempts(
     fakes, shop, *, attempts, conflicts, confirmed, total
@@ -156,7 +156,7 @@ def test_customer_tries_again_only_if_sell_has_made_six_attempts(
     shop.sell_tickets(build_sell(attempts), sale, 24)
     result, *remarks = fakes.printed()
     assert result == f"sell() returned without an error for {confirmed} of 24 customers. Attempts: {total}."
-    assert ["first gave up for 1 customer," in line for line in remarks] == [True] * (attempts == 6)
+    assert ["It gave up for 1 customer," in line for line in remarks] == [True] * (attempts == 6)
     assert set(fakes.db.values("call sell")) == {(f"customer {number}",) for number in range(24)}
 
 

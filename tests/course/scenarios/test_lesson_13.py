@@ -81,7 +81,7 @@ def test_only_the_writes_after_the_ride_began_are_counted(fakes, bikes):
 
 
 def test_outage_test_fails_the_writers_az_and_lists_the_first_three_errors(fakes, bikes):
-    fakes.db.expect("report")
+    fakes.db.expect("report", "failed_call")
     fakes.add_instance("boats-1", "boats", AvailabilityZone="us-west-2c")
     fakes.add_instance("boats-2", "boats")
     fakes.clock.at(2, lambda: fakes.writers.update(boats="boats-2"))

@@ -145,7 +145,6 @@ def test_resume_needs_an_endpoint(shop, host):
     ("host", "cluster", "seconds"),
     [
         (WRITER_HOST, REPLICA, 0),
-        (WRITER_HOST, REPLICA | {"Status": "promoting"}, 15),
         (WRITER_HOST, {}, 15),
         (OLD_HOST, REPLICA, 15),
     ],
@@ -158,6 +157,15 @@ def test_refused_shop_keeps_trying_unless_nobody_is_promoting_the_replica(
     shop.resume(host)
     assert fakes.printed()[-1] == f"The shop can't write to {host.partition('.')[0]}: read-only"
     assert round(fakes.clock.now) == seconds
+
+
+def test_shop_must_not_resume_before_the_promotion_has_finished(fakes, shop):
+    fakes.clusters["shop"].update(REPLICA)
+    shop.resume(WRITER_HOST)
+    fakes.clusters["shop"].update(Status="promoting")
+    for step in (shop.check_promotion_started, lambda: shop.resume(WRITER_HOST)):
+        with pytest.raises(StepOrderError, match="resumed before the promotion"):
+            step()
 
 
 def test_waiting_for_the_replica_belongs_between_the_pause_and_the_promotion(fakes, shop):

@@ -151,7 +151,7 @@ def test_undo_is_shown_as_an_undo(tmp_path, states) -> None:
     assert "undoing a cell's last run" in frames[1]["words"]
     assert "down" not in frames[1]["words"]
     assert titles(frames[1]["svg"]) == ["mine"]
-    assert [line.partition(" ")[2] for line in frames[2]["changes"]] == ["The undo has ended."]
+    assert [line.partition(" ")[2] for line in frames[2]["changes"]] == ["The last run has been undone."]
 
 
 def test_lesson_with_only_a_dsql_cluster_has_a_database(tmp_path, states) -> None:
@@ -197,3 +197,9 @@ def test_single_rds_instances_leave_the_room_to_the_cluster(tmp_path, states) ->
     states[""] = region_state(cluster(), databases=servers)
     svg = draw(tmp_path, "02").svg
     assert (svg.count("with its own disk"), "old-rds endpoint" in svg) == (2, False)
+
+
+def test_newest_clone_is_followed_by_its_source(tmp_path, states) -> None:
+    clusters = [cluster(id=name, created_at=day) for name, day in (("blue", "1"), ("other", "2"))]
+    states[""] = region_state(*clusters, cluster(id="green", created_at="3", source_cluster="blue"))
+    assert titles(draw(tmp_path, "15").svg) == ["green", "blue", "other"]

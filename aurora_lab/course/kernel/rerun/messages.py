@@ -16,8 +16,8 @@ MAX_LISTED_LOSSES = 20
 NO_COPY = "The lab has no copy of the lesson from before this cell."
 COPIED = "The lab has copied the lesson's databases, so that it can undo this cell."
 CORRECTED = (
-    "You didn't edit any step that changes something, so the lab kept those, and ran only the lines that read or "
-    "compute. To repeat every step, run the cell again without an edit."
+    "You didn't edit the steps that change the databases, so the lab didn't repeat them. To repeat them, run the "
+    "cell again without an edit."
 )
 COPY_PROBLEMS = {
     "no-room": "A copy of the lesson's databases would take more than 4 GB, or leave less than 1 GB of the disk free.",

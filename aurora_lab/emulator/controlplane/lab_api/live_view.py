@@ -147,12 +147,14 @@ class LiveView:
 
 
 def _list_other_resources(region: RegionState) -> list[Document]:
-    """List DSQL clusters, proxies and manual snapshots, which have no servers that the map could show."""
+    """List DSQL clusters, proxies and the snapshots that users take, which have no servers that the map could show."""
     resources = []
     for kind in OTHER_KINDS:
         rules = ATTRIBUTED_KINDS[kind]
         documents = [
-            pair for pair in region.store.view(kind).items() if pair[1].get("SnapshotType") != "automated"
+            (key, document)
+            for key, document in region.store.view(kind).items()
+            if document.get("SnapshotType") != "automated" and not key.startswith("preupgrade-")
         ]
         resources += [
             {
@@ -170,6 +172,7 @@ def _list_other_resources(region: RegionState) -> list[Document]:
 def _add_context(region: RegionState, kind: Kind[Any], summaries: list[Document]) -> list[Document]:
     """Add each database's owner, outages and global database. Leave out one that has just been deleted."""
     documents = region.store.view(kind)
+    names = {item.get("DbClusterResourceId", name): name for name, item in documents.items()}
     blocked = find_blocked_instances(region)
     summaries = [item for item in summaries if item["id"] in documents]
     for item in summaries:
@@ -182,6 +185,7 @@ def _add_context(region: RegionState, kind: Kind[Any], summaries: list[Document]
             failed_zones=failed_zones,
             is_region_down=is_region_down(region),
             is_clone="clone_of" in document["_lab"],
+            source_cluster=names.get(document["_lab"].get("clone_of")),
         )
         for instance in item.get("instances", [item]):
             instance["is_down"] = item["is_region_down"] or instance["az"] in failed_zones

@@ -389,7 +389,7 @@ def test_rollback_does_not_wait_for_an_instance_whose_zone_had_just_failed(lab, 
 def test_corrected_number_keeps_the_experiment_and_is_undone_with_it(lab, shop):
     answer = "price = {}\nlab.insert('shop', 'b')\ndouble = 2 * price"
     shop.run("3", answer.format(1))
-    assert "ran only the lines that read or compute" in shop.run("3", answer.format(2) + "\nextra = 0")
+    assert "the lab didn't repeat them" in shop.run("3", answer.format(2) + "\nextra = 0")
     assert (lab.rows("shop"), shop.shell.user_ns["double"]) == (["a", "b"], 4)
     assert "The lab undid" in shop.run("3", "lab.insert('shop', 'c')")
     assert lab.rows("shop") == ["a", "c"]
