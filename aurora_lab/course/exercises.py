@@ -138,6 +138,8 @@ class Exercise:
     """The grader allows each of the exercise's cells at least this long. Set it if the exercise involves waiting."""
     copied: Copied | None = None
     """Finds the pid or time that learners may copy from their region. It is different in the grader's region."""
+    outages: Sequence[tuple[str, str]] = ()
+    """The kind and the name of each fault that the exercise begins with. Its cards don't offer to end them."""
 
     @property
     def lesson(self) -> str:
@@ -163,6 +165,7 @@ def exercise(
     needs: Sequence[str] | None = None,
     cell_seconds: float = 0.0,
     copied: Copied | None = None,
+    outages: Sequence[tuple[str, str]] = (),
 ) -> Callable[[Check], Exercise]:
     """Turn the decorated check function into an Exercise."""
 
@@ -180,6 +183,7 @@ def exercise(
             needs,
             cell_seconds,
             copied,
+            outages,
         )
 
     return decorate

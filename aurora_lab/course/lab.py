@@ -350,6 +350,7 @@ class Lab(LabHelpers, MySqlHelpers):
     def _inject_fault(
         self, kind: str, name: str, action: str | None = None, cluster: str | None = None
     ) -> Card:
+        self._cell_log.record_fault(kind, name)
         return inject_fault(self._home, kind, name, action, cluster)
 
     @_card_instead_of_error
@@ -637,7 +638,10 @@ class Lab(LabHelpers, MySqlHelpers):
             why = f"Replace the `...` in {' and '.join(blanks)} with your answer."
         if why:
             rows.append(("Why", why))
-        rows += outage_rows(self._home, verdict.get("databases"), self._cell_log.intended_faults())
+        intended = {
+            (kind, name) for kind, name in metadata.get("outages", ())
+        } | self._cell_log.intended_faults()
+        rows += outage_rows(self._home, verdict.get("databases"), intended)
         if not failure and "passed" in own and any("passed" in entry for entry in after):
             rows.append(("Note", LATER_EXERCISE_NOTICE))
         if self._namespace() and self._missing_imports(exercise):

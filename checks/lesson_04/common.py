@@ -169,7 +169,7 @@ def describe_down(nodes: frozenset[str]) -> str:
 
 
 def describe_probes(counts: set[int]) -> str:
-    numbers = ", ".join(map(str, sorted(counts, reverse=True)))
+    numbers = " and with ".join(map(str, sorted(counts, reverse=True)))
     return (
         f"a commit and a read were tried with {numbers} nodes up" if counts else "no commit or read was tried"
     )

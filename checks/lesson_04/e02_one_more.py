@@ -21,6 +21,7 @@ _READ_BOTH_ENDPOINTS = "print(lab.query(WRITER, READ))\nprint(lab.query(READER, 
 @exercise(
     "04.2",
     "Lose a third node",
+    outages=[("az", "us-west-2c")],
     hints=[
         "Measurement 2 has to wait, but the notebook doesn't, so all the steps can go in one cell.",
         "Send it as you sent measurement 1. The reads must come before the node is back.",

@@ -27,6 +27,7 @@ _END_OUTAGE = 'lab.fault("region", "us-west-2", "undo")\n'
 @exercise(
     "10.4",
     "Fail over to Ireland",
+    outages=[("region", "us-west-2")],
     hints=[
         "The error names one more argument. Its name tells you what a failover costs.",
         "Without `AllowDataLoss=True`, a failover is just a switchover [9.7]: it would wait for Oregon.",

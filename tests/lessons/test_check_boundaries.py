@@ -121,8 +121,8 @@ def flat_capacity(histories: list[Any], acus: float) -> list[Any]:
 
 
 def report_after(rows: list[Any], seconds: float) -> list[Any]:
-    number, bike, at, writer = max(rows)
-    return [*rows, (number + 1, bike, at + seconds, writer)]
+    *earlier, (number, bike, _, writer) = sorted(rows)
+    return [*earlier, (number, bike, earlier[-1][2] + seconds, writer)]
 
 
 def logins_apart(rows: list[Any], seconds: float) -> list[Any]:

@@ -115,6 +115,7 @@ def describe_exercise(exercise: Exercise) -> ExerciseMetadata:
         "hints": len(exercise.hints),
         "variables": list(exercise.variables),
         "mistakes": list(exercise.wrong),
+        "outages": list(map(list, exercise.outages)),
         "letters": prediction.letters if prediction else "",
         "right": prediction.right if prediction else "",
         "why": prediction.why if prediction else "",

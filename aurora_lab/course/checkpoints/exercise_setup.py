@@ -50,7 +50,7 @@ def set_up_exercise(paths: CoursePaths, exercise: str, namespace: Namespace, del
         errors = replay_in_namespace(replay, home, namespace)
     return Card(
         Status.PASS,
-        f"{exercise} is set up.",
+        f"Exercise {exercise} is set up.",
         (("", "Run your answer cell again, and then the check."),),
         collapsed_rows=tuple(("", line) for line in (ERRORS_NOTICE, *errors)) if errors else (),
     )

@@ -11,7 +11,6 @@ from aurora_lab.course.display.error_advice import describe_error
 from aurora_lab.course.display.outage_advice import Fault
 from aurora_lab.course.kernel.kernel_guard import find_cell_runner
 from aurora_lab.course.kernel.rerun.lesson_cells import LessonCell
-from aurora_lab.course.scenarios.faults import injected_faults
 
 ONLY_LOOKS = re.compile(
     r"(?:\s|#.*|choice *=.*|lab\.(?:check|hint|predict|map|progress|fact|console)\([^()]*\))*+"
@@ -24,7 +23,6 @@ class Attempt:
     """The latest run of an answer cell."""
 
     failure: str
-    faults: frozenset[Fault] = frozenset()
     has_failed_check: bool = False
 
 
@@ -43,14 +41,10 @@ class CellLog:
         self._given_faults: set[Fault] = set()
         """The faults that the lesson's own cells have injected for the current exercise."""
         self._checked_exercise = ""
-        self._fault_count = len(injected_faults)
 
     def after_cell(self, shell: Any, result: Any) -> None:
         if not result or ONLY_LOOKS.fullmatch(source := result.info.raw_cell):
             return
-        for fault in injected_faults[self._fault_count :]:
-            self.record_fault(*fault.split(" ", 1))
-        self._fault_count = len(injected_faults)
         runner = find_cell_runner(shell)
         cell = runner.current_cell if runner else None
         others = [other.source for other in runner.cells.cells.values()] if runner else []
@@ -64,13 +58,12 @@ class CellLog:
         if cell is not None and cell.role == "given" and self._new_faults:
             self._given_faults = self._new_faults
             self._checked_exercise = ""
-        faults = frozenset(self._new_faults)
         self._new_faults = set()
         if cell is None:
             self._attempts.clear()
             self._has_run_own_cell = True
         elif cell.role == "answer":
-            self._attempts[cell.exercise] = Attempt(failure, faults)
+            self._attempts[cell.exercise] = Attempt(failure)
             self._last_failure = ""
         else:
             # An exercise may need a given cell to run between its answer and its check.
@@ -86,14 +79,9 @@ class CellLog:
 
     def record_check(self, exercise: str, *, passed: bool) -> None:
         if passed or self._checked_exercise not in ("", exercise):
-            # A Region's outage spans several exercises, and one of the lesson's own cells ends it.
-            self._given_faults = {(kind, name) for kind, name in self._given_faults if kind == "region"}
+            self._given_faults = set()
         self._checked_exercise = exercise
         if passed:
-            # The next exercise may begin with an outage that the right answer has left.
-            if (solved := self._attempts.get(exercise)) and solved.faults:
-                self._given_faults |= solved.faults
-                self._checked_exercise = ""
             if self._has_run_own_cell:
                 self._with_own_cells.add(exercise)
             self._has_run_own_cell = False

@@ -49,7 +49,7 @@ STEP_TEXTS = {
     ),
     "completed": (
         "Available",
-        "takes writes",
+        "the new writer",
         "The failover is complete, and the cluster is available again.",
     ),
     "abandoned": (
@@ -96,7 +96,7 @@ CLIENT_STATES = {
     **dict.fromkeys(OUTAGE_KINDS, ("lost its writer, and can't write", False)),
     **dict.fromkeys(("repointed", "restarted", "attached"), ("can't write until it reconnects", False)),
     "misrouted": ("reached a reader, and can't write", False),
-    "connected": ("reconnected, and can write", True),
+    "connected": ("reconnected to the writer", True),
 }
 """What a step means for a program that uses the cluster endpoint, and whether it can write then."""
 EVENT_NAMES = {"restarted": "restart", "attached": "instance replacement"}

@@ -6,7 +6,7 @@ from aurora_lab.common.home import Home
 from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
-from aurora_lab.course.views.text_map import LiveState
+from aurora_lab.course.views.text_map import READER, WRITER, LiveState
 from aurora_lab.emulator.client import client
 
 FETCH_TIMEOUT_SECONDS = 10.0
@@ -88,10 +88,14 @@ def _mark_cut_off_secondaries(clusters: list[Document]) -> None:
     }
     for item in members:
         if item["global"]["id"] in lost and not item.get("is_region_down"):
-            item["problem"] = "The primary's Region is down. What hadn't arrived from there is missing here."
+            item["problem"] = (
+                "The primary's Region is down. Its last changes may be missing in this secondary."
+            )
         if not item["global"]["is_primary"]:
             for instance in item["instances"]:
                 instance["lag_ms"] = None
+                instance["role"] = READER  # An old primary in a Region that is down hasn't been demoted yet.
+            item["leads_to"] = {**item["leads_to"], WRITER: []}
 
 
 def _has_begun(home: Home, lesson: str) -> bool:

@@ -69,19 +69,3 @@ def test_fault_of_a_given_cell_is_intended_until_its_exercise_is_over(log, next_
     assert log.intended_faults() == {("az", "us-west-2a")}
     log.record_check(next_check, passed=passed)
     assert log.intended_faults() == set()
-
-
-def test_outage_of_a_right_answer_is_intended_in_the_next_exercise(log):
-    log.record_fault("az", "us-west-2c")
-    log.record_run(SimpleNamespace(role="answer", exercise="04.1"), "")
-    log.record_check("04.1", passed=True)
-    log.record_check("04.2", passed=False)
-    assert log.intended_faults() == {("az", "us-west-2c")}
-
-
-def test_region_outage_is_intended_in_all_exercises_of_its_scenario(log):
-    log.record_fault("region", "us-west-2")
-    run(log, GIVEN)
-    log.record_check("10.4", passed=True)
-    log.record_check("10.5", passed=False)
-    assert log.intended_faults() == {("region", "us-west-2")}

@@ -189,7 +189,7 @@ def test_secondary_shows_no_lag_while_its_primary_is_unreachable(tmp_path, state
     oregon, ireland, link = draw(tmp_path, "10").text.split("\n\n")
     assert link == "no replication: us-west-2 is down"
     assert oregon.startswith("cluster oregon: unreachable")
-    assert ("lag" in ireland, "is missing here" in ireland) == (False, True)
+    assert ("lag" in ireland, "may be missing" in ireland) == (False, True)
 
 
 def test_single_rds_instances_leave_the_room_to_the_cluster(tmp_path, states) -> None:
