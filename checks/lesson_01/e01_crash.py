@@ -1,5 +1,6 @@
 from datetime import datetime
 
+from aurora_lab.compat.old_notebooks import EDITION_EVIDENCE
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
@@ -119,7 +120,8 @@ def check_crash(region: RegionView, evidence: Evidence) -> Passed:
             "A query that counts the orders.",
             "Get the number from the database, with `lab.query`.",
         )
-    if "missing_in_copy" in evidence and (found := read_number(evidence, "missing_in_copy")) != LOST_IN_COPY:
+    has_copy = not evidence.get(EDITION_EVIDENCE) and "missing_in_copy" in evidence
+    if has_copy and (found := read_number(evidence, "missing_in_copy")) != LOST_IN_COPY:
         raise Mistake(
             "always-zero",
             f"The copy lacks {LOST_IN_COPY} orders, but your query returned {found:g} for it.",

@@ -85,7 +85,7 @@ def check_fresh_reads(region: RegionView, evidence: Evidence) -> Passed:
                 expected,
                 "The host names are in variables, so write a variable's name without quotes.",
             )
-    if "lobby_host" in evidence or not evidence.get(EDITION_EVIDENCE):
+    if not evidence.get(EDITION_EVIDENCE):
         lobby_host = read_string(evidence, "lobby_host").lower()
         if lobby_host != cluster["ReaderEndpoint"]:
             raise Mistake(

@@ -18,6 +18,8 @@ UNREPEATABLE = re.compile(
     r"|\.(add|append|clear|discard|extend|fetch\w+|pop\w*|reverse|setdefault|sort|update)\("
 )
 """Matches code whose second run would give another result: it reads the clock, or changes an object."""
+WAIT = re.compile(r"\.(get_waiter|wait_until_\w+|wait_for_status)\(")
+"""A wait is a step of the experiment: once time has passed, an answer would also work without it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,7 +67,10 @@ def _find_experiment(
     body: list[ast.stmt], earlier_cells: Sequence[str], namespace: Namespace
 ) -> list[ast.stmt]:
     """Return the statements up to the last one that changes something, without the values that none of them uses."""
-    changing = [index for index, item in enumerate(body) if not only_reads(ast.unparse(item), namespace)]
+    codes = map(ast.unparse, body)
+    changing = [
+        index for index, code in enumerate(codes) if WAIT.search(code) or not only_reads(code, namespace)
+    ]
     candidates = body[: max(changing, default=-1) + 1]
     values = [
         item for item in candidates if isinstance(item, ast.Assign) and only_computes(ast.unparse(item))

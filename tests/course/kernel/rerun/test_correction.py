@@ -47,6 +47,9 @@ def test_corrected_number_or_reading_keeps_the_experiment(old, edit, kept, stale
         pytest.param("load.run()\ntook = time.time() - 1", ("1", "2"), id="clock"),
         pytest.param("rows = load.run()\nlast = rows.pop() + 1", ("1", "2"), id="changes-an-object"),
         pytest.param("n = load.run()\nn += 1", ("1", "2"), id="augmented-assignment"),
+        pytest.param(
+            "shop.fail_over()\nshop.wait_until_available()", ("shop.wait_until_available()", ""), id="wait"
+        ),
         pytest.param(PRICES, ("0.10", "("), id="syntax-error"),
     ],
 )
