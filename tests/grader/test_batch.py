@@ -67,7 +67,7 @@ def test_vanished_notebook_does_not_stop_grading_of_others(
     submissions = grade_notebooks(
         paths, GradeOptions(sandbox="limits", runtime="embedded"), 1, lambda item: reported.append(item.name)
     )
-    assert [item.max_points for item in submissions] == [11, 0, 11]
+    assert [item.max_points for item in submissions] == [16, 0, 16]
     assert submissions[1].trouble.endswith("cannot be read (No such file or directory).")
     assert reported == [str(path) for path in paths]
 
@@ -95,7 +95,7 @@ def test_incomplete_report_counts_as_not_graded(tmp_path: Path, monkeypatch: pyt
         grade_notebooks([path], GradeOptions(sandbox="limits", runtime="embedded"), 1)[0] for path in paths
     ]
     assert [(item.max_points, item.trouble[:29]) for item in submissions] == [
-        (11, ""),
+        (16, ""),
         (0, "Grading stopped unexpectedly."),
     ]
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import re
 import sys
 from collections.abc import Sequence
 from contextlib import suppress
@@ -93,7 +94,7 @@ def select_edition(paths: CoursePaths, lesson: str, notebook: Notebook) -> Cours
 
 
 def _measure_resemblance(notebook: Notebook, original: Notebook) -> tuple[int, ...]:
-    """Compare the given cells, then the exercises, then what is optional, and last the lines of all cells.
+    """Compare the given cells, then the exercises, then what is optional, the code's words, and last all lines.
 
     Editions may differ only by added cells, so having all of an edition's counts, too.
     """
@@ -119,8 +120,15 @@ def _measure_resemblance(notebook: Notebook, original: Notebook) -> tuple[int, .
         sum(exercises.values()),
         all(exercises.values()),
         bool(extras) and extras == notebooks.lesson_metadata(original).get("extras"),
+        -len(_list_words(original) - _list_words(notebook)) if all(exercises.values()) else 0,
         len(lines & original_lines) if all(exercises.values()) else 0,
     )
+
+
+def _list_words(notebook: Notebook) -> set[str]:
+    """Return the words of the code without its comments. They include the variables that an answer has to set."""
+    code = "\n".join(cell.source for cell in notebook.cells if cell.cell_type == "code")
+    return set(re.findall(r"\w+", re.sub("#.*", "", code)))
 
 
 def select_edition_of_file(paths: CoursePaths, lesson: str, path: Path) -> CoursePaths:

@@ -109,6 +109,7 @@ def test_cutover_loses_no_order_and_a_new_kernel_continues_on_the_cluster(
     new.rds.promote_read_replica_db_cluster(DBClusterIdentifier=new.name)
     with pytest.raises(RuntimeError, match="too late to wait"):
         shop.check_step_order()
+    new.wait_until_available()
     shop.resume(host)
     shop.pause()
     before_restart = shop.confirmed_orders()

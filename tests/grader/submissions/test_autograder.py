@@ -70,6 +70,6 @@ def test_timeout_on_busy_machine_fails_and_leaves_no_result_file(
         "--results-for", platform, paths=[str(find_places().notebook_path("00"))]
     )
     assert result.exit_code == 1
-    assert "too busy" in result.output
+    assert "may need more time" in result.output
     assert f"No results were written for {platform}" in result.output
     assert not (tmp_path / FILES[platform]).exists()
