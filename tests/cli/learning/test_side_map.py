@@ -117,7 +117,7 @@ def test_map_stays_in_view_through_lesson_01_with_shift_enter_alone() -> None:
             assert re.search("available,((down|not responding|rebooting|restarted),)+available", statuses), (
                 statuses
             )
-            expect(panel.locator(".al-box")).to_have_count(3)
+            expect(panel.locator(".aurora-lab-map-picture .al-box")).to_have_count(3)
             expect(panel.locator(".aurora-lab-map-picture svg")).to_be_in_viewport(ratio=1)
             expect(panel).not_to_contain_text("quorum")
             expect(page.locator(".jp-Notebook .aurora-lab-map-picture:visible")).to_have_count(0)

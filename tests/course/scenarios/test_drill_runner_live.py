@@ -84,8 +84,8 @@ def test_failover_meets_both_outcomes_of_an_interrupted_insert(cluster, monkeypa
     writer = cluster.writer_and_readers()[0]
     ((has_survived, output),) = cluster.execute_as_admin(writer, "select has_survived, output from ending")
     outcomes = output.split("\n")
-    assert (has_survived, outcomes[0].split()[0], outcomes[-1].split()[0]) == (True, "kept", "lost")
-    writes, (failover_at, _cut_at), _ = plot.call_args.args
+    assert (has_survived, outcomes[0].split()[0], outcomes[1].split()[0]) == (True, "kept", "lost")
+    writes, (failover_at, _cut_at, _stale_dns_at), _ = plot.call_args.args
     last_before = [write.number for write in writes if write.at < failover_at][-1]
     assert outcomes[0] == f"kept {last_before}", "the line marks the interrupted insert"
     cluster.execute_as_admin(writer, "drop table ending, notes_failover")
