@@ -151,7 +151,7 @@ def test_undo_is_shown_as_an_undo(tmp_path, states) -> None:
     assert "undoing a cell's last run" in frames[1]["words"]
     assert "down" not in frames[1]["words"]
     assert titles(frames[1]["svg"]) == ["mine"]
-    assert [line.partition(" ")[2] for line in frames[2]["changes"]] == ["The last run has been undone."]
+    assert [line.partition(" ")[2] for line in frames[2]["changes"]] == ["The undo has ended."]
 
 
 def test_lesson_with_only_a_dsql_cluster_has_a_database(tmp_path, states) -> None:
