@@ -158,7 +158,7 @@ def test_failed_check_names_an_az_outage_of_an_earlier_releases_region(notebook,
 
 def test_failed_check_does_not_offer_to_end_the_exercises_own_outage(notebook, monkeypatch):
     patch_everywhere(monkeypatch, client, call_lab_api=lambda *_, **__: {"zones": ["us-west-2a"]})
-    notebook.lab._exercise_metadata("99.1")["outages"] = [["az", "us-west-2a"]]
+    monkeypatch.setitem(EXERCISE_INFO, "outages", [["az", "us-west-2a"]])
     assert dict(notebook.lab.check("99.1").rows)["Outage"].endswith("That is part of this experiment.")
 
 
