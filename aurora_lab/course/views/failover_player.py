@@ -39,8 +39,7 @@ def render_player(recording: Recording, width: int = WIDTH) -> str:
     return (
         '<form class="aurora-lab-failover" method="dialog" autocomplete="off">'
         f'<div role="radiogroup" aria-label="Steps of the {event}">{"".join(parts)}</div>'
-        f"<small>Click a step, then use ← and →. These are the lab's times: on AWS, {on_aws}. "
-        "The storage nodes aren't recorded.</small></form>"
+        f"<small>Click a step, then use ← and →. These are the lab's times: on AWS, {on_aws}.</small></form>"
     )
 
 

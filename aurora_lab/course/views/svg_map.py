@@ -389,7 +389,10 @@ def _draw_volume(canvas: _Canvas, cluster: LiveState) -> None:
         canvas.write(remark, bold=True)
     canvas.y += GAP
     has_failed = (
-        text_map.has_lost_quorum(volume) or text_map.has_lost_key(cluster) or cluster.get("is_region_down")
+        text_map.has_lost_quorum(volume)
+        or text_map.had_lost_quorum(cluster)
+        or text_map.has_lost_key(cluster)
+        or cluster.get("is_region_down")
     )
     color, stroke_width = (ERROR_COLOR, 3) if has_failed else (STORAGE_COLOR, 1.5)
     frame = _draw_panel(

@@ -345,8 +345,15 @@ def has_lost_key(cluster: LiveState) -> bool:
     return str(cluster.get("status")).startswith("inaccessible-encryption-credentials")
 
 
+def had_lost_quorum(cluster: LiveState) -> bool:
+    """A step of a recorded failover has no nodes, but only the number of those that had failed."""
+    return not AURORA_QUORUM.can_write(AURORA_QUORUM.copies - cluster.get("failed_node_count", 0))
+
+
 def format_volume_remarks(cluster: LiveState) -> list[str]:
+    failed = cluster.get("failed_node_count")
     remarks = {
+        f"✗ {failed} of {AURORA_QUORUM.copies} storage nodes down": failed,
         "✗ unreadable: its encryption key is not available": has_lost_key(cluster),
         "a clone: it shares the pages that neither side has changed": cluster.get("is_clone"),
     }

@@ -13,6 +13,7 @@ from aurora_lab.course.places import find_places
 from aurora_lab.course.views.cluster_map import render_map
 from aurora_lab.course.views.failover_player import player_state, render_player
 from aurora_lab.course.views.failover_steps import STEP_TEXTS, describe_steps, latest_failover
+from aurora_lab.course.views.svg_map import ERROR_COLOR
 from aurora_lab.emulator.controlplane.clusters.failover_recorder import Cause
 
 
@@ -48,6 +49,14 @@ def test_program_cannot_write_from_the_failure_until_it_has_reconnected(recordin
     kinds = [step["kind"] for step in recording["steps"]]
     can_write = ["✓ A program" in step.render_svg() for step in describe_steps(recording)]
     assert can_write == [index >= kinds.index("connected") for index in range(len(kinds))]
+
+
+@pytest.mark.parametrize(("failed", "is_red"), [(0, False), (2, False), (3, True)])
+def test_step_shows_the_storage_nodes_that_were_down(recording, failed, is_red):
+    recording["steps"][0]["cluster"]["failed_node_count"] = failed
+    svg = describe_steps(recording)[0].render_svg()
+    assert re.findall(r"(\d) of 6 storage nodes down", svg) == ([str(failed)] if failed else [])
+    assert (ERROR_COLOR in re.search("<g class='al-volume'>.*?</g>", svg)[0]) is is_red
 
 
 def test_names_stay_text(recording):

@@ -90,7 +90,12 @@ class ClusterController(Controller[Cluster]):
         self.scaling = ServerlessScaler(region, resource_id)
         self.idle_times = IdleTimeTracker(region)
         self.volume_maintenance = VolumeMaintenance(self)
-        self.failover_recorder = FailoverRecorder(region, resource_id, self.serving_servers)
+        self.failover_recorder = FailoverRecorder(
+            region,
+            resource_id,
+            self.serving_servers,
+            lambda: self.plane.nodes.faults(),  # noqa: PLW0108 - the plane may be replaced
+        )
         from aurora_lab.emulator.controlplane.clusters.injections import FaultInjector  # noqa: PLC0415 - speeds up startup
 
         self.injections = FaultInjector(self)

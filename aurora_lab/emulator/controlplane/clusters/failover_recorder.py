@@ -65,10 +65,17 @@ class _Recording:
 class FailoverRecorder:
     """One cluster's recorder. It asks no server, so it can be called in a transaction, and from any thread."""
 
-    def __init__(self, region: RegionState, resource_id: str, serving: Callable[[], Collection[str]]) -> None:
+    def __init__(
+        self,
+        region: RegionState,
+        resource_id: str,
+        serving: Callable[[], Collection[str]],
+        failed_nodes: Callable[[], Collection[str]],
+    ) -> None:
         self._region = region
         self._resource_id = resource_id
         self._serving = serving
+        self._failed_nodes = failed_nodes
         self._recording: _Recording | None = None
 
     def begin(self, cause: Cause, old_writer: str) -> None:
@@ -137,6 +144,7 @@ class FailoverRecorder:
             "id": identifier,
             "status": cluster["Status"],
             "epoch": cluster["_lab"]["epoch"],
+            "failed_node_count": len(self._failed_nodes()),
             "leads_to": {
                 "writer": self._region.dns_zone.instances(cluster["Endpoint"]),
                 "reader": self._region.dns_zone.instances(cluster["ReaderEndpoint"]),

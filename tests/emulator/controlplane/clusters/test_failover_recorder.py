@@ -41,6 +41,15 @@ def failed_over(fake_region):
     return fake_region
 
 
+def test_steps_count_the_failed_storage_nodes(fake_region, monkeypatch):
+    fake_region.create_cluster("shop", instances=2)
+    controller = get_cluster_controller(fake_region, fake_region.store.get(CLUSTER, "shop"))
+    monkeypatch.setattr(controller.plane.nodes, "faults", lambda: {"a1": "kill", "b2": "cut"})
+    fake_region.rds("FailoverDBCluster", DBClusterIdentifier="shop")
+    wait_for_step(fake_region, "promoted")
+    assert {step["cluster"]["failed_node_count"] for step in read_steps(fake_region)} == {2}
+
+
 def test_requested_failover_has_no_failure_and_no_client_that_did_not_connect(failed_over):
     failed_over.connection_log.record(failed_over.describe_cluster("shop")["ReaderEndpoint"], "shop-1")
     assert [re.sub(r"\d+\.\d\d", "N", text) for text in wait_for_step(failed_over, "rejoined")] == [
