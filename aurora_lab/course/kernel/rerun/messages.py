@@ -27,12 +27,9 @@ _UNDOING = {
     ("remove", "removed"): (Verb.CREATED,),
     ("bring back", "brought back"): (Verb.DELETED,),
     ("rename", "renamed"): (Verb.RENAMED,),
-    ("revert the changes to", "reverted the changes to"): (
-        Verb.WRITTEN,
-        Verb.CHANGED,
-        Verb.STORAGE_FAULT,
-        Verb.SETTING,
-    ),
+    ("revert the changes to", "reverted the changes to"): (Verb.CHANGED, Verb.STORAGE_FAULT, Verb.SETTING),
+    # Autovacuum writes, too, so this mustn't say that the cell has changed the data.
+    ("restore the earlier data of", "restored the earlier data of"): (Verb.WRITTEN,),
 }
 _SETTINGS = {
     "clock": "the lab clock",
@@ -71,7 +68,7 @@ def undone_card(
     effects = _list_undoing(preview.changes, past=True)
     sentences = [f"The lab undid {undone}.", f"It {effects}." if effects else ""]
     if had_load:
-        sentences.append("The connections and the readers are back to how they were before.")
+        sentences.append("The connections and the instances are back to how they were before.")
     operations = [
         item.other_noun for item in preview.changes if item.verb is Verb.CHANGED and item.other_noun
     ]
@@ -157,6 +154,7 @@ def _list_undoing(changes: Sequence[Change], *, past: bool) -> str:
     # A cluster changes whenever its instances do.
     if any(item.noun == "instance" and item.verb in (Verb.CREATED, Verb.DELETED) for item in changes):
         changes = [item for item in changes if (item.noun, item.verb) != ("cluster", Verb.CHANGED)]
+    changes = [item for item in changes if item.verb is not Verb.WRITTEN or not _is_reverted(item, changes)]
     clauses = []
     for forms, verbs in _UNDOING.items():
         group = [item for item in changes if item.verb in verbs]
@@ -169,6 +167,13 @@ def _list_undoing(changes: Sequence[Change], *, past: bool) -> str:
         if objects:
             clauses.append(f"{forms[past]} {join_names(objects)}")
     return join_names(clauses, ", and ") if clauses else ""
+
+
+def _is_reverted(item: Change, changes: Sequence[Change]) -> bool:
+    resource = (item.noun, item.name, item.region)
+    return any(
+        other.verb is Verb.CHANGED and (other.noun, other.name, other.region) == resource for other in changes
+    )
 
 
 def list_losses(losses: Sequence[Change]) -> str:
