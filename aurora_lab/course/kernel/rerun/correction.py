@@ -53,6 +53,22 @@ def plan_correction(
     return Correction(frozenset(map(after.index, experiment)), frozenset(stale_names))
 
 
+def insert_before_final_reads(module: ast.Module, code: str, namespace: Namespace) -> None:
+    """Insert a statement where the experiment ends, if the cell has one and goes on after it."""
+    index = _find_final_reads(module.body, namespace)
+    if 0 < index < len(module.body):
+        module.body[index:index] = ast.increment_lineno(ast.parse(code), module.body[index].lineno - 1).body
+
+
+def _find_final_reads(body: Sequence[ast.stmt], namespace: Namespace) -> int:
+    """Return the position after the last statement that changes something."""
+    codes = map(ast.unparse, body)
+    changing = [
+        index for index, code in enumerate(codes) if WAIT.search(code) or not only_reads(code, namespace)
+    ]
+    return max(changing, default=-1) + 1
+
+
 def _sets_before_use(statements: Sequence[ast.stmt], names: set[str]) -> bool:
     """Return whether the statements set all of these variables, without using their earlier values."""
     unset = set(names)
@@ -67,11 +83,7 @@ def _find_experiment(
     body: list[ast.stmt], earlier_cells: Sequence[str], namespace: Namespace
 ) -> list[ast.stmt]:
     """Return the statements up to the last one that changes something, without the values that none of them uses."""
-    codes = map(ast.unparse, body)
-    changing = [
-        index for index, code in enumerate(codes) if WAIT.search(code) or not only_reads(code, namespace)
-    ]
-    candidates = body[: max(changing, default=-1) + 1]
+    candidates = body[: _find_final_reads(body, namespace)]
     values = [
         item for item in candidates if isinstance(item, ast.Assign) and only_computes(ast.unparse(item))
     ]

@@ -43,6 +43,7 @@ class ActiveRun:
     is_in_place: bool
     """Whether the cell runs without a rollback, although it or a later cell has already run."""
     began: str = field(default_factory=iso_timestamp)
+    final_reads_began: str = ""
 
 
 def is_split_above(runs: Sequence[CellRun], index: int) -> bool:
@@ -62,8 +63,10 @@ class History:
         """By cell id, for the runs whose variables this kernel has."""
         self.undone_names: set[str] = set()
         self.active: ActiveRun | None = None
-        self._corrected: tuple[str, str, KernelState] | None = None
-        """The id and the source of the cell whose correction is running, and the variables before it."""
+        self._corrected: tuple[str, str, KernelState, str] | None = None
+        """The id and the source of the cell whose correction is running, the variables before it, and its start."""
+        self._read_periods: dict[str, tuple[str, str]] = {}
+        """By cell id, when the statements ran that a correction replaces."""
 
     def read(self) -> list[CellRun]:
         """Return the journal for the notebook's present cells. After a split, the parts share their run's savepoint."""
@@ -212,12 +215,18 @@ class History:
         )
         return problem
 
+    def begin_final_reads(self) -> None:
+        if self.active is not None:
+            self.active.final_reads_began = iso_timestamp()
+
     def finish(self) -> list[CellRun]:
         """Record what the active run has changed, and return the journal."""
         active, self.active = self.active, None
         assert active is not None, "a run has begun"
         run = active.run
-        run.period = [active.began, iso_timestamp()]
+        ended = iso_timestamp()
+        run.period = [active.began, ended]
+        self._read_periods[run.cell_id] = (active.final_reads_began or ended, ended)
         namespace = self._shell.user_ns
         state = KernelState.capture(namespace)
         undo_log = self._undo_logs[run.cell_id] = active.state.undo_log(state)
@@ -236,7 +245,10 @@ class History:
         scenarios = kernel_state.find_scenarios(namespace)
         run.workload_tables = sorted({table for scenario in scenarios for table in scenario._workload_tables})
         changes = self._savepoints.finish(run.start)
-        if run.role == "given" and run.workload_tables and active.sessions and not run.opens_sessions:
+        has_same_clients = (
+            active.sessions and not run.opens_sessions and state.clients == active.state.clients
+        )
+        if run.role == "given" and run.workload_tables and has_same_clients:
             changes = tuple(change for change in changes if change.verb is not Verb.WRITTEN)
         run.changes_region &= bool(changes or run.files or run.opens_sessions or run.closes_sessions)
         if active.cell.is_added and run.changes_region:
@@ -254,14 +266,18 @@ class History:
 
     def begin_correction(self, cell_id: str, source: str, stale_names: Collection[str]) -> None:
         """Start to run a part of a cell again. It will count as a part of the cell's last run."""
-        self._corrected = (cell_id, source, KernelState.capture(self._shell.user_ns))
+        # A grader runs only the corrected cell, so a check mustn't see the connections of the replaced reads.
+        if period := self._read_periods.get(cell_id):
+            self._savepoints.supersede(*period)
+        self._corrected = (cell_id, source, KernelState.capture(self._shell.user_ns), iso_timestamp())
         for name in stale_names:
             self._shell.user_ns.pop(name, None)
 
     def finish_correction(self) -> None:
         assert self._corrected is not None, "a correction has begun"
-        cell_id, source, before = self._corrected
+        cell_id, source, before, began = self._corrected
         self._corrected = None
+        self._read_periods[cell_id] = (began, iso_timestamp())
         namespace = self._shell.user_ns
         undo_log = self._undo_logs[cell_id]
         undo_log.variables = before.undo_log(KernelState.capture(namespace)).variables | undo_log.variables

@@ -29,7 +29,7 @@ from aurora_lab.course.kernel.lesson_names import LessonNames, adopted_card, lef
 from aurora_lab.course.kernel.notebook_name import follow_rename
 from aurora_lab.course.kernel.request_author import attributed_to, install_request_hook
 from aurora_lab.course.kernel.rerun import kernel_state, messages
-from aurora_lab.course.kernel.rerun.correction import Correction, plan_correction
+from aurora_lab.course.kernel.rerun.correction import Correction, insert_before_final_reads, plan_correction
 from aurora_lab.course.kernel.rerun.decision import (
     Action,
     Rerun,
@@ -124,6 +124,8 @@ class CellRunner:
         self._region = home.info()
         self._depth = 0
         install_request_hook()
+        # IPython has no event between two statements of a cell.
+        shell.meta.begin_final_reads = self._history.begin_final_reads
         shell.ast_transformers.append(self)
         shell.events.register("post_run_cell", self._after_cell)
 
@@ -141,6 +143,8 @@ class CellRunner:
                 new_ids = scenario._new_process_ids()
                 if new_ids and (replaced := replace_process_ids(node, new_ids)):
                     self._show(messages.process_ids_card(replaced))
+            if isinstance(node, ast.Module):
+                insert_before_final_reads(node, "get_ipython().meta.begin_final_reads()", self._shell.user_ns)
         return node
 
     def before_cell(self, info: Any) -> None:
@@ -292,15 +296,16 @@ class CellRunner:
         is_current = self._completed_cell == cell.id == last.cell_id
         if cell.role != "answer" or not (is_current and last.changes_region):
             return False
-        self._correction = plan_correction(
+        correction = plan_correction(
             self._shell.transform_cell(last.source),
             self._shell.transform_cell(source),
             [run.source for run in runs[:first]],
             self._shell.user_ns,
         )
-        if self._correction is None:
+        if correction is None:
             return False
-        self._history.begin_correction(cell.id, source, self._correction.stale_names)
+        self._history.begin_correction(cell.id, source, correction.stale_names)
+        self._correction = correction
         self._show_status(notice(messages.CORRECTED))
         return True
 

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import json
 import shutil
+from types import SimpleNamespace
 
 import pytest
 
 from aurora_lab.course.kernel.request_author import attributed_to
 from aurora_lab.course.kernel.rerun import history, runner
-from aurora_lab.course.records.run_journal import journal_path, start_journal_after_replay
+from aurora_lab.course.records.run_journal import journal_path, read_journal, start_journal_after_replay
+from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.lab_api.faults import apply_fault
 from aurora_lab.emulator.controlplane.savepoints import storage
@@ -394,6 +396,37 @@ def test_corrected_number_keeps_the_experiment_and_is_undone_with_it(lab, shop):
     assert "The lab undid" in shop.run("3", "lab.insert('shop', 'c')")
     assert lab.rows("shop") == ["a", "c"]
     assert shop.shell.user_ns.keys().isdisjoint({"price", "double", "extra"})
+
+
+def test_correction_forgets_the_connections_of_the_reads_that_it_replaces(lab, shop):
+    shop.shell.user_ns["log"] = SimpleNamespace(get_rows=lambda host: lab.connect(host, "shop"))
+    experiment = "log.get_rows('experiment')\nlab.insert('shop', 'b')\n"
+    shop.run("3", experiment + "rows = log.get_rows('first')")
+    lab.connect("terminal", "shop")
+    for reads, hosts in (("log.get_rows('second')", ["second"]), ("0", [])):
+        assert "the lab didn't repeat them" in shop.run("3", f"{experiment}rows = {reads}")
+        logged = [item["host"] for item in lab.region.connection_log.connections()]
+        assert logged == ["experiment", "terminal", *hosts]
+
+
+class Pizzeria(Scenario):
+    _workload_tables = ("orders",)
+    incident = 0
+
+    def _describe_clients(self):
+        return self.incident
+
+
+@pytest.mark.parametrize(("start", "is_undone"), [("pizzeria.incident += 1", True), ("", False)])
+def test_given_cells_writes_are_its_own_if_it_replaces_the_background_clients(
+    lab, kernel, monkeypatch, start, is_undone
+):
+    monkeypatch.setattr(history.History, "_open_sessions", lambda _: {1})
+    with attributed_to("91"):
+        lab.create_cluster("shop")
+    kernel.shell.user_ns["pizzeria"] = Pizzeria.__new__(Pizzeria)
+    kernel.run("first", f"lab.insert('shop', 'a')\n{start}")
+    assert read_journal(lab.home, "91")[0].changes_region is is_undone
 
 
 def test_correction_after_an_error_repeats_the_experiment(lab, shop):
