@@ -13,7 +13,7 @@ from typing import Any
 import psycopg
 
 from aurora_lab.common.home import Home, default_home
-from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.common.timeouts import StallTimeout, wait_until
 from aurora_lab.common.wording import pluralize
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.places import CourseError
@@ -204,14 +204,23 @@ class FailoverScenario(Scenario):
             return attempts
         self.cluster.wait_until_available()
         earlier_fault_count = len(injected_faults)
-        incident_timer = Timer(INCIDENT_DELAY_SECONDS, incident)
+        is_cancelled = Event()
+
+        def start_incident() -> None:
+            # On a busy machine, a failover can be over before the client has reached the old writer.
+            wait_until(lambda: any(not error for _, error in attempts), FIRST_PAYMENT_SECONDS)
+            if not is_cancelled.is_set():
+                incident()
+
+        incident_timer = Timer(INCIDENT_DELAY_SECONDS, start_incident)
         incident_timer.daemon = True
         incident_timer.start()
         try:
             self._record(
-                ReconnectingClient(connect, query, *values), attempts, incident_timer.is_alive, Event()
+                ReconnectingClient(connect, query, *values), attempts, incident_timer.is_alive, is_cancelled
             )
         except BaseException:
+            is_cancelled.set()
             incident_timer.cancel()
             raise
         reason = "The incident isn't over yet. Is it waiting for something in an AZ that's down?"

@@ -28,6 +28,19 @@ def test_watch_raises_invalid_setting_and_cancels_incident(
     timer.return_value.cancel.assert_called_once()
 
 
+def test_watch_delays_the_incident_until_the_client_has_succeeded(monkeypatch: pytest.MonkeyPatch) -> None:
+    patch_imports(monkeypatch, lesson_08, INCIDENT_DELAY_SECONDS=0.0)
+    session = MagicMock()
+    queries_before_incident = []
+    FailoverScenario(MagicMock()).watch(
+        MagicMock(side_effect=[GONE, GONE, GONE, session]),
+        lambda: queries_before_incident.append(session.execute.call_count),
+        "select 1",
+    )
+    assert len(queries_before_incident) == 1
+    assert queries_before_incident[0] > 0
+
+
 @pytest.mark.parametrize(
     ("setting", "error"),
     [
