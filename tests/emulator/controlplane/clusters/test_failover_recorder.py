@@ -164,6 +164,7 @@ def test_failover_that_a_restarted_region_completes_is_not_told_by_halves(tmp_pa
 def test_step_has_what_the_map_shows_of_the_cluster_and_its_instances(failed_over):
     shared = {"status": "available", "tier": 1, "class": "db.r6g.large", "server": "running"}
     assert read_steps(failed_over)[0]["cluster"] == {
+        "failed_node_count": 0,
         "id": "shop",
         "status": "available",
         "epoch": 1,
