@@ -27,10 +27,14 @@ _UNDOING = {
     ("remove", "removed"): (Verb.CREATED,),
     ("bring back", "brought back"): (Verb.DELETED,),
     ("rename", "renamed"): (Verb.RENAMED,),
-    ("revert the changes to", "reverted the changes to"): (Verb.CHANGED, Verb.STORAGE_FAULT, Verb.SETTING),
-    # Autovacuum writes, too, so this mustn't say that the cell has changed the data.
-    ("restore the earlier data of", "restored the earlier data of"): (Verb.WRITTEN,),
+    ("revert the changes to", "reverted the changes to"): (
+        Verb.WRITTEN,
+        Verb.CHANGED,
+        Verb.STORAGE_FAULT,
+        Verb.SETTING,
+    ),
 }
+_NOT_NAMED_BY_KIND = (Verb.SETTING, Verb.RENAMED, Verb.WRITTEN)
 _SETTINGS = {
     "clock": "the lab clock",
     "replica-lag": "the replica lag",
@@ -154,11 +158,13 @@ def _list_undoing(changes: Sequence[Change], *, past: bool) -> str:
     # A cluster changes whenever its instances do.
     if any(item.noun == "instance" and item.verb in (Verb.CREATED, Verb.DELETED) for item in changes):
         changes = [item for item in changes if (item.noun, item.verb) != ("cluster", Verb.CHANGED)]
-    changes = [item for item in changes if item.verb is not Verb.WRITTEN or not _is_reverted(item, changes)]
     clauses = []
     for forms, verbs in _UNDOING.items():
         group = [item for item in changes if item.verb in verbs]
-        objects = name_by_kind([item for item in group if item.verb not in (Verb.SETTING, Verb.RENAMED)])
+        objects = name_by_kind([item for item in group if item.verb not in _NOT_NAMED_BY_KIND])
+        if any(item.verb is Verb.WRITTEN for item in group):
+            # Servers also write by themselves, so a database that has changed needn't be one that a cell has used.
+            objects.append("the lesson's data")
         for item in group:
             if item.verb is Verb.SETTING:
                 objects.append(_SETTINGS[item.noun].format(name=item.name))
@@ -167,13 +173,6 @@ def _list_undoing(changes: Sequence[Change], *, past: bool) -> str:
         if objects:
             clauses.append(f"{forms[past]} {join_names(objects)}")
     return join_names(clauses, ", and ") if clauses else ""
-
-
-def _is_reverted(item: Change, changes: Sequence[Change]) -> bool:
-    resource = (item.noun, item.name, item.region)
-    return any(
-        other.verb is Verb.CHANGED and (other.noun, other.name, other.region) == resource for other in changes
-    )
 
 
 def list_losses(losses: Sequence[Change]) -> str:

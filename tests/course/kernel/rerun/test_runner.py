@@ -429,6 +429,15 @@ def test_given_cells_writes_are_its_own_if_it_replaces_the_background_clients(
     assert read_journal(lab.home, "91")[0].changes_region is is_undone
 
 
+def test_notice_names_no_database_that_the_cell_has_not_written_to(lab, shop):
+    shop.run("3", "lab.create_cluster('archive')")
+    shop.run("4", "lab.insert('shop', 'b')")
+    lab.insert("archive", "statistics")
+    shown = shop.run("4", "lab.insert('shop', 'c')") + shop.run("4", "lab.insert('shop', 'c')")
+    assert "It reverted the changes to the lesson's data." in shown
+    assert lab.rows("archive") == []
+
+
 def test_correction_after_an_error_repeats_the_experiment(lab, shop):
     shop.run("3", "lab.insert('shop', 'b')\nprice = 1 / 0")
     assert "The lab undid" in shop.run("3", "lab.insert('shop', 'b')\nprice = 1")
