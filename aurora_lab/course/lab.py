@@ -497,17 +497,21 @@ class Lab(LabHelpers, MySqlHelpers):
         error = result and result.error_in_exec
         if not error or is_being_graded(self._home) or result.info.raw_cell.lstrip().startswith("%%real_aws"):
             return
+        runner = find_cell_runner(shell)
+        cell = runner.current_cell if runner else None
+        intended = self._intended_faults(cell.exercise if cell else "")
         if is_already_exists_error(error):
-            runner = find_cell_runner(shell)
-            is_undone = bool(runner and runner.current_cell and runner.current_cell.is_saved)
+            is_undone = bool(cell and cell.is_saved)
             card = build_already_exists_card(
                 error_code(error), can_undo=can_undo(shell), is_cell_undone=is_undone
             )
             shell.display_pub.publish(card.mime_bundle())
-        elif may_be_outage(error) and (
-            rows := outage_rows(self._home, None, self._cell_log.intended_faults())
-        ):
+        elif may_be_outage(error) and (rows := outage_rows(self._home, None, intended)):
             shell.display_pub.publish(Card(Status.INFO, "", tuple(rows)).mime_bundle())
+
+    def _intended_faults(self, exercise: str) -> set[tuple[str, str]]:
+        declared = self._metadata.get(exercise, {}).get("outages", ())
+        return {(kind, name) for kind, name in declared} | self._cell_log.intended_faults()
 
     def _fetch_map_state(self) -> LiveState:
         return fetch_map_state(self._map_home, self._map_lesson, log_positions=self._map_has_log_positions)
@@ -638,10 +642,7 @@ class Lab(LabHelpers, MySqlHelpers):
             why = f"Replace the `...` in {' and '.join(blanks)} with your answer."
         if why:
             rows.append(("Why", why))
-        intended = {
-            (kind, name) for kind, name in metadata.get("outages", ())
-        } | self._cell_log.intended_faults()
-        rows += outage_rows(self._home, verdict.get("databases"), intended)
+        rows += outage_rows(self._home, verdict.get("databases"), self._intended_faults(exercise))
         if not failure and "passed" in own and any("passed" in entry for entry in after):
             rows.append(("Note", LATER_EXERCISE_NOTICE))
         if self._namespace() and self._missing_imports(exercise):

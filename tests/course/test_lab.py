@@ -13,6 +13,7 @@ from types import SimpleNamespace
 from typing import Any
 from unittest.mock import Mock
 
+import psycopg
 import pytest
 from botocore.exceptions import ClientError
 
@@ -160,6 +161,21 @@ def test_failed_check_does_not_offer_to_end_the_exercises_own_outage(notebook, m
     patch_everywhere(monkeypatch, client, call_lab_api=lambda *_, **__: {"zones": ["us-west-2a"]})
     monkeypatch.setitem(EXERCISE_INFO, "outages", [["az", "us-west-2a"]])
     assert dict(notebook.lab.check("99.1").rows)["Outage"].endswith("That is part of this experiment.")
+
+
+def test_error_in_an_answer_does_not_offer_to_end_the_exercises_own_outage(notebook, monkeypatch):
+    patch_everywhere(monkeypatch, client, call_lab_api=lambda *_, **__: {"zones": ["us-west-2a"]})
+    patch_imports(
+        monkeypatch, lab_module, find_cell_runner=lambda _: SimpleNamespace(current_cell=ANSWER_CELL)
+    )
+    monkeypatch.setitem(EXERCISE_INFO, "outages", [["az", "us-west-2a"]])
+    notebook.lab.exercises("99")
+    cards = []
+    notebook.lab._explain_error(
+        SimpleNamespace(display_pub=SimpleNamespace(publish=cards.append)),
+        SimpleNamespace(error_in_exec=psycopg.OperationalError(), info=SimpleNamespace(raw_cell="")),
+    )
+    assert ["part of this experiment" in card["text/plain"] for card in cards] == [True]
 
 
 def test_setup_is_not_offered_without_solutions_and_notebook_file(notebook, tmp_path):
