@@ -65,8 +65,7 @@ for _ in range(100):
         "other-count": Wrong(
             _ORDERS_WITH_CRASH
             + query_code("select count(*) from orders where id between 501 and 700", "missing"),
-            "Count only orders 501 to 700, and subtract that count from 200. The table also has older orders, so "
-            "the query needs a `where` clause.",
+            "Count only orders 501 to 700, because the table also has older ones. Then subtract that count from 200.",
         ),
         "constant": Wrong(
             _ORDERS_WITH_CRASH + "missing = 0\n",
