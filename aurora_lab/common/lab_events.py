@@ -14,7 +14,7 @@ from aurora_lab.common.type_aliases import Document
 
 KEY_LOST = "has lost its KMS key"
 NO_READ_QUORUM = "The cluster volume has no read quorum"
-ZONE_EVENT = re.compile(r"AZ (?P<zone>\S+) is (?P<state>out|back)\b")
+ZONE_EVENT = re.compile(r"AZ (?P<zone>\S+) (is (?P<state>out|back)|wasn't down)\b")
 NODE_EVENT = re.compile(
     r"Storage node (?P<node>..) has been (?P<change>killed|paused|cut|destroyed|brought back|rebuilt)\b"
     r"( from (?P<source>\w+))?"
@@ -53,7 +53,9 @@ def parse_fault_event(event: Document) -> ZoneEvent | NodeEvent | None:
     return None
 
 
-def format_zone_event(zone: str, fault_state: str | None) -> str:
+def format_zone_event(zone: str, fault_state: str | None, *, was_down: bool = True) -> str:
+    if not (fault_state or was_down):  # The undo has still ended the faults of single nodes there.
+        return f"AZ {zone} wasn't down, and all of its storage nodes are up now."
     return f"AZ {zone} is out ({fault_state})." if fault_state else f"AZ {zone} is back."
 
 

@@ -19,6 +19,10 @@ def parse(message):
     return parse_fault_event({"Date": AT, "Message": message})
 
 
+def test_undo_in_an_az_that_was_up_is_parsed_as_the_end_of_its_faults():
+    assert parse(format_zone_event("eu-west-1b", None, was_down=False)) == ZoneEvent(AT, "eu-west-1b", False)
+
+
 @pytest.mark.parametrize("state", [*FAULT_STATES.values(), None])
 def test_every_fault_and_its_end_is_parsed_as_it_was_written(state):
     assert parse(format_zone_event("eu-west-1b", state)) == ZoneEvent(AT, "eu-west-1b", state is not None)

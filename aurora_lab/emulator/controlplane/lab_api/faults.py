@@ -187,7 +187,8 @@ def _apply_zone_fault(region: RegionState, zone: str, action: str, lesson: str) 
     zones = zone_outages(region)
     lessons_by_zone = outage_lessons(region)
     earlier = lessons_by_zone.pop(zone, [])
-    is_everybodys = not lesson or (zone in zones and not earlier)
+    was_down = zone in zones
+    is_everybodys = not lesson or (was_down and not earlier)
     lessons = None if is_everybodys else sorted({*earlier, lesson})
     if action == UNDO:
         zones.pop(zone, None)
@@ -208,7 +209,7 @@ def _apply_zone_fault(region: RegionState, zone: str, action: str, lesson: str) 
         for instance in controller.instances(cluster):
             if instance["AvailabilityZone"] == zone:
                 _apply_to_server(controller, instance, active_server_id(instance), action)
-        controller.emit_event(format_zone_event(zone, FAULT_STATES.get(action)))
+        controller.emit_event(format_zone_event(zone, FAULT_STATES.get(action), was_down=was_down))
         controller.maintain_volume()
         controller.wake()
     for instance in region.store.all(INSTANCE):

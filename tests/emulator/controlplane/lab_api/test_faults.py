@@ -55,3 +55,15 @@ def test_faults_of_two_targets_are_independent(tmp_path, kind):
         assert send(second, "undo") == [first]
         assert send(second, "undo") == [first]
         assert send(first, "undo") == []
+
+
+def test_event_says_that_an_az_is_back_only_if_it_was_down(fake_region):
+    fake_region.create_cluster("shop", instances=0)
+    for action in ("undo", "kill", "undo"):
+        apply_fault(fake_region, {"kind": "az", "name": "us-west-2a", "action": action})
+    events = fake_region.rds("DescribeEvents", SourceType="db-cluster", SourceIdentifier="shop")["Events"]
+    assert [item["Message"] for item in events if item["Message"].startswith("AZ ")] == [
+        "AZ us-west-2a wasn't down, and all of its storage nodes are up now.",
+        "AZ us-west-2a is out (killed).",
+        "AZ us-west-2a is back.",
+    ]
