@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from aurora_lab.course.views.svg_map import STYLE_ATTRIBUTE, WIDTH, render_svg_map
-from aurora_lab.course.views.text_map import WRITER, LiveState, format_local_time
+from aurora_lab.course.views.text_map import WRITER, LiveState, format_local_time, had_lost_quorum
 
 Recording = LiveState
 """An item of "failovers" in the live state: "region", "cluster", and the "steps" of `failover_recorder.py`."""
@@ -99,6 +99,7 @@ CLIENT_STATES = {
     "connected": ("reconnected to the writer", True),
 }
 """What a step means for a program that uses the cluster endpoint, and whether it can write then."""
+CLIENT_WITHOUT_QUORUM = ("can't commit without a write quorum", False)
 EVENT_NAMES = {"restarted": "restart", "attached": "instance replacement"}
 """What a recording with this kind of step is called. Any other is a failover."""
 ENDPOINT_KINDS = frozenset({"repointed", "connected"})
@@ -186,7 +187,7 @@ def describe_steps(recording: Recording) -> list[FailoverStep]:
             ],
             "failed_zones": failed_zones,
             "highlighted_endpoint": WRITER if kind in ENDPOINT_KINDS else None,
-            "client": client,
+            "client": CLIENT_WITHOUT_QUORUM if had_lost_quorum(cluster) else client,
         }
         steps.append(FailoverStep(title, sentence, seconds, recording["region"], highlighted))
     return steps

@@ -59,6 +59,13 @@ def test_step_shows_the_storage_nodes_that_were_down(recording, failed, is_red):
     assert (ERROR_COLOR in re.search("<g class='al-volume'>.*?</g>", svg)[0]) is is_red
 
 
+def test_reconnected_program_cannot_write_without_a_quorum(recording):
+    for step in recording["steps"][:-1]:
+        step["cluster"]["failed_node_count"] = 3
+    can_write = ["✓ A program" in step.render_svg() for step in describe_steps(recording)]
+    assert can_write == [False] * (len(can_write) - 1) + [True]
+
+
 def test_names_stay_text(recording):
     hostile = json.loads(json.dumps(recording).replace("bakery", '<b x=\\"'))
     assert "<b " not in render_player(hostile)
