@@ -33,7 +33,6 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-          fetch-depth: 0  # which tests run depends on what has changed since the main branch
       - uses: astral-sh/setup-uv@v8.1.0
       - name: Install zsh, into which a test pastes our commands
         if: runner.os == 'Linux'
@@ -44,8 +43,8 @@ jobs:
         run: |
           uv run aurora-lab grade --need 6 --report grades/00 solutions/00_*.ipynb
           uv run aurora-lab grade --need 8 --report grades/more solutions/01_*.ipynb solutions/05_*.ipynb solutions/08_*.ipynb
-      - name: All quick tests
-        run: uv run pytest tests
+      - name: The default set
+        run: uv run pytest
       - name: Keep the grades
         if: always()
         uses: actions/upload-artifact@v7

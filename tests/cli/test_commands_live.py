@@ -98,7 +98,7 @@ def test_region_started_by_jupyterlab_can_be_restarted_from_shell(tmp_path: Path
         shutil.rmtree(folder)
 
 
-@pytest.mark.slow(covers="docs/learners/")
+@pytest.mark.slow
 @pytest.mark.timeout(2 * PAGE_TIMEOUT_SECONDS)
 def test_commands_in_learner_pages_work_in_order() -> None:
     folder = make_short_temp_folder()

@@ -131,6 +131,7 @@ def test_start_on_running_region_sets_scale_only_if_given(run_cli: RunCli, regio
     assert "It uses the embedded runtime." in result.stderr
 
 
+@pytest.mark.extended
 def test_start_keeps_region_of_later_release_and_suggests_stop(run_cli: RunCli, region: StubLabApi) -> None:
     region.status["releases"] = [region_code_digest(), "ffffffffff"]
     result = run_cli("start")
@@ -280,6 +281,7 @@ def test_home_option_before_command_sets_home(run_cli: RunCli, tmp_path: Path) -
     assert os.environ["AURORA_LAB_HOME"] == str(tmp_path / "there")
 
 
+@pytest.mark.extended
 def test_importing_cli_does_not_load_heavy_libraries() -> None:
     heavy = {"boto3", "jupyterlab", "psycopg", "rich.console", "docker", "moto", "flask"}
     code = (

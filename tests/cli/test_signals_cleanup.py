@@ -70,7 +70,7 @@ SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGKILL)
 
 pytestmark = [
     marks.isolated_cli,
-    pytest.mark.slow(ci=True),
+    pytest.mark.extended,
 ]
 
 

@@ -35,6 +35,7 @@ def test_command_on_windows_exits_with_wsl2_hint(module: str) -> None:
     assert line.startswith(WSL2_MESSAGE)
 
 
+@pytest.mark.extended
 def test_importing_lab_on_windows_shows_wsl2_hint_without_traceback() -> None:
     code = """
 import json, sys

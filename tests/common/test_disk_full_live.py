@@ -28,7 +28,6 @@ def cluster_status(region: LocalRegion) -> dict[str, Any]:
     return dict(cluster)
 
 
-@pytest.mark.slow(ci=True)
 @pytest.mark.root
 @pytest.mark.skipif(shutil.which("mount") is None, reason="mount is not installed")
 def test_full_disk_is_reported_and_cluster_recovers_when_space_is_freed() -> None:

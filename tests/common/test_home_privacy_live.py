@@ -93,7 +93,6 @@ def is_public_file(name: str) -> bool:
     return name == "aws-config" or (name.startswith("certificates/") and name.endswith((".crt", ".pem")))
 
 
-@pytest.mark.slow(ci=True)
 @pytest.mark.root
 def test_other_user_cannot_read_files_or_connect_unless_listed_as_guest() -> None:
     with start_local_region() as region:

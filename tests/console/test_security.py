@@ -43,6 +43,7 @@ def test_other_origin_can_link_but_not_post_fetch_or_frame(console_client: Conso
     assert {status("POST", "document"), status("GET", "empty"), status("GET", "iframe")} == {403}
 
 
+@pytest.mark.extended
 def test_policy_allows_only_own_scripts_and_frames_and_pages_need_no_more(
     console_client: ConsoleClient,
 ) -> None:

@@ -148,7 +148,6 @@ def find_shipped_commands(wheel: Wheel) -> set[str]:
     return {name for name, command in COMMANDS.items() if files_of_module(command.module) <= set(wheel)}
 
 
-@pytest.mark.slow(ci=True)
 def test_lab_wheel_has_every_command_and_import_but_no_site_generator(lab_wheel: Wheel) -> None:
     assert find_missing_imports(lab_wheel) == set()
     assert find_shipped_commands(lab_wheel) == set(COMMANDS)
@@ -158,14 +157,12 @@ def test_lab_wheel_has_every_command_and_import_but_no_site_generator(lab_wheel:
         assert (file.relative_to(ROOT).as_posix() in lab_wheel) != is_clone_only, file
 
 
-@pytest.mark.slow(ci=True)
 def test_region_wheel_has_only_the_commands_that_it_offers_and_their_imports(region_wheel: Wheel) -> None:
     assert find_missing_imports(region_wheel) == GUARDED_IMPORTS
     assert find_shipped_commands(region_wheel) == set(COMMANDS) - COURSE_COMMANDS
     assert not [name for name in region_wheel if re.search(r"/(grader|scenarios|authoring)/|\.pyc$", name)]
 
 
-@pytest.mark.slow(ci=True)
 def test_both_wheels_have_the_same_region_code(lab_wheel: Wheel, region_wheel: Wheel) -> None:
     """Otherwise, each would take the other's running region for an earlier release, and restart it."""
     folders = tuple(f"aurora_lab/{package}/" for package in REGION_PACKAGES)

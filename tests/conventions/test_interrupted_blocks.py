@@ -23,7 +23,7 @@ from support.course.pasted_blocks import (
     read_rehearsal,
 )
 
-pytestmark = [pytest.mark.slow(covers=("solutions/", "docs/")), pytest.mark.parametrize("shell", SHELLS)]
+pytestmark = [pytest.mark.slow, pytest.mark.parametrize("shell", SHELLS)]
 
 CHANGE = re.compile(
     r"(?<!lab )\baws (?!sts|login|configure)\w\S* (?!describe|get|list|wait|generate|download)\w"

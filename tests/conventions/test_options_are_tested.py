@@ -19,7 +19,7 @@ from aurora_lab.testing import fixtures
 from support import ROOT, TESTS_FOLDER
 
 pytestmark = [
-    pytest.mark.slow(ci=True),
+    pytest.mark.extended,
     pytest.mark.filterwarnings("ignore::SyntaxWarning", "ignore:invalid escape sequence"),
 ]
 parse = cache(ast.parse)

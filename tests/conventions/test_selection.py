@@ -1,4 +1,4 @@
-"""Tests of which tests run: after a change in each kind of checkout, within the budget, and in shards."""
+"""Tests of which tests run: the three sets, lessons, folders and shards."""
 
 from __future__ import annotations
 
@@ -12,77 +12,59 @@ import pytest
 
 from support import ROOT, TESTS_FOLDER
 from support.commands import run_command
-from support.plugins.git_changes import changed_files
-from support.plugins.proximity import Subject, distance
-from support.plugins.selection import CI_BUDGET_SECONDS
 
-MODULE, OTHER_MODULE = "aurora_lab/emulator/dataplane/wal_archive.py", "aurora_lab/console/app.py"
-LAST_WEEK, TODAY = "2026-01-01T12:00:00Z", "2026-01-08T12:00:00Z"
 TEST_FILES = {
-    "emulator/dataplane/test_wal_archive.py": {"quick": "", "own": "slow", "details": "extended"},
-    "emulator/dataplane/test_readers.py": {"neighbor": "slow", "long_neighbor": "slow"},
-    "console/test_app.py": {"other": "slow", "guarantee": "slow(ci=True)"},
-    "lessons/test_lesson_21.py": {
-        "solution": "slow(on_edit=True)",
-        "wrong": "slow(first=True)",
-        "slips": "slow",
-    },
+    "console/test_app.py": """
+def test_quick(): pass
+@pytest.mark.extended
+def test_guarantee(): pass
+@pytest.mark.slow
+def test_long(): pass
+@pytest.mark.containers
+def test_container(): pass
+@pytest.mark.containers
+@pytest.mark.extended
+def test_runtime(): pass
+""",
+    "grader/test_runs.py": """
+pytestmark = pytest.mark.slow
+def test_rest(): pass
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    "lesson", [pytest.param("00", marks=pytest.mark.essential), "20", pytest.param("21", marks=pytest.mark.slow)]
+)
+def test_solution(lesson): pass
+""",
+    "lessons/test_lesson_21.py": """
+pytestmark = [
+    pytest.mark.slow,
+]
+print("lesson 21 is imported")
+def test_wrong(): pass
+""",
 }
-DURATIONS = {
-    "tests/emulator/dataplane/test_wal_archive.py::test_own": CI_BUDGET_SECONDS - 30,
-    "tests/emulator/dataplane/test_readers.py::test_neighbor": 30,
-    "tests/emulator/dataplane/test_readers.py::test_long_neighbor": 50,
-    "tests/lessons/test_lesson_21.py::test_solution": 3 * CI_BUDGET_SECONDS,
-    "tests/lessons/test_lesson_21.py::test_wrong": CI_BUDGET_SECONDS + 1,
-}
-IN_CI = {"quick", "details", "guarantee"}
+DURATIONS = {"tests/console/test_app.py::test_long": 100, "tests/lessons/test_lesson_21.py::test_wrong": 40}
+DEFAULT = {"quick", "solution[00]"}
+CI = DEFAULT | {"guarantee", "runtime", "solution[20]"}
+ALL = CI | {"long", "container", "rest", "solution[21]", "wrong"}
 
 pytestmark = pytest.mark.extended
 
 
-def git(folder: Path, *arguments: str | Path, date: str = TODAY) -> None:
-    environment = {name: value for name, value in os.environ.items() if not name.startswith("GIT_")}
-    environment |= {"GIT_CONFIG_GLOBAL": os.devnull, "GIT_COMMITTER_DATE": date}
-    identity = ("-c", "user.name=Test", "-c", "user.email=test@example.com")
-    run_command(["git", *identity, *arguments], cwd=folder, env=environment, check=True)
-
-
-def write(folder: Path, path: str, text: str = "changed = True\n") -> None:
-    (folder / path).parent.mkdir(parents=True, exist_ok=True)
-    (folder / path).write_text(text)
-
-
-def commit(folder: Path, path: str, date: str = TODAY) -> None:
-    write(folder, path)
-    git(folder, "add", "--all")
-    git(folder, "commit", "--message", f"Change {path}", date=date)
-
-
 @pytest.fixture
-def origin(tmp_path: Path) -> Path:
-    """A repository with our selection plugins and a few tests. Its history is a week old."""
-    folder = tmp_path / "origin"
-    for file, tests in TEST_FILES.items():
-        functions = (
-            f"{mark and f'@pytest.mark.{mark}'}\ndef test_{name}(): pass\n" for name, mark in tests.items()
-        )
-        write(folder, f"tests/{file}", "import pytest\n" + "".join(functions))
-    shutil.copytree(TESTS_FOLDER / "support/plugins", folder / "tests/support/plugins")
-    shutil.copy(TESTS_FOLDER / "support/__init__.py", folder / "tests/support")
-    write(folder, "tests/durations.json", json.dumps(DURATIONS))
-    write(folder, "pytest.ini", "[pytest]\npythonpath = tests\nmarkers =\n slow\n extended\n essential\n")
-    write(folder, ".gitignore", "__pycache__\n")
-    write(folder, MODULE, "")
-    git(folder, "init", "--initial-branch=main")
-    commit(folder, OTHER_MODULE, LAST_WEEK)
-    commit(folder, "README.md", "2026-01-03T12:00:00Z")
-    return folder
-
-
-@pytest.fixture
-def clone(origin: Path, tmp_path: Path) -> Path:
-    git(tmp_path, "clone", origin, "clone")
-    return tmp_path / "clone"
+def project(tmp_path: Path) -> Path:
+    """A project with our selection plugins and a few tests."""
+    shutil.copytree(TESTS_FOLDER / "support/plugins", tmp_path / "tests/support/plugins")
+    shutil.copy(TESTS_FOLDER / "support/__init__.py", tmp_path / "tests/support")
+    files = {f"tests/{name}": f"import pytest{source}" for name, source in TEST_FILES.items()}
+    files["tests/durations.json"] = json.dumps(DURATIONS)
+    files["pytest.ini"] = (
+        "[pytest]\npythonpath = tests\nmarkers =\n slow\n extended\n essential\n containers\n"
+    )
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text(text)
+    return tmp_path
 
 
 def run_pytest(folder: Path, *options: str) -> str:
@@ -101,151 +83,42 @@ def selected(folder: Path, *options: str) -> set[str]:
     return {line.rpartition("::test_")[2] for line in lines if line.startswith("PASSED")}
 
 
-def test_uncommitted_change_is_found(clone: Path) -> None:
-    write(clone, MODULE)
-    write(clone, "aurora_lab/new.py")
-    assert changed_files(clone) == {MODULE, "aurora_lab/new.py"}
-
-
-@pytest.mark.parametrize("pushed", [False, True])
-def test_all_commits_of_a_branch_are_found(clone: Path, pushed: bool) -> None:
-    git(clone, "switch", "--create", "topic")
-    commit(clone, MODULE, LAST_WEEK)
-    commit(clone, "notes.md")
-    if pushed:
-        git(clone, "push", "--set-upstream", "origin", "topic")
-    assert changed_files(clone) == {MODULE, "notes.md"}
-
-
-def test_pull_request_checked_out_as_a_detached_merge_is_found(clone: Path) -> None:
-    git(clone, "switch", "--create", "topic")
-    commit(clone, MODULE)
-    commit(clone, "notes.md")
-    git(clone, "switch", "--detach", "origin/main")
-    git(clone, "merge", "--no-ff", "--message=Merge", "topic")
-    git(clone, "branch", "-D", "topic", "main")
-    git(clone, "remote", "set-head", "origin", "--delete")
-    assert changed_files(clone) == {MODULE, "notes.md"}
-
-
-def test_fresh_clone_of_main_uses_the_last_day_of_history(origin: Path, tmp_path: Path) -> None:
-    commit(origin, MODULE, "2026-01-07T13:00:00Z")
-    commit(origin, "notes.md")
-    git(tmp_path, "clone", "--single-branch", origin, "fresh")
-    git(tmp_path / "fresh", "remote", "remove", "origin")
-    assert changed_files(tmp_path / "fresh", recent=True) == {MODULE, "notes.md"}
-
-
-def test_folder_without_git_has_no_changes(tmp_path: Path) -> None:
-    assert changed_files(tmp_path, recent=True) == set()
-
-
-def test_clean_clone_of_main_runs_only_the_default_set(origin: Path, clone: Path) -> None:
-    assert selected(clone, "--ci") == IN_CI
-    commit(origin, MODULE)
-    git(clone, "pull")
-    assert selected(clone) == {"quick"}
-
-
-def test_edited_module_adds_its_quick_tests_and_in_ci_the_nearest_slow_ones(clone: Path) -> None:
-    commit(clone, MODULE)
-    assert selected(clone) == {"quick", "details"}
-    assert selected(clone, "--ci") == IN_CI | {"own", "neighbor"}
-    assert "\nLeft out: 1 slow tests of changed code that exceed" in run_pytest(clone, "--ci", "-n", "1")
-
-
-def test_file_without_default_tests_is_imported_only_after_a_change(origin: Path) -> None:
-    marked = "import pytest\npytestmark = [\n    pytest.mark.extended,\n]\n"
-    write(origin, "tests/console/test_details.py", f"{marked}def test_marked(): pass\n")
-    write(origin, "tests/test_main.py", f"{marked}@pytest.mark.essential\ndef test_main(): pass\n")
-    commit(origin, "README.txt")
-    assert selected(origin) == {"quick", "main"}
-    assert "1 whole files marked" in run_pytest(origin)
-    assert "marked" in selected(origin, "--ci")
-    write(origin, OTHER_MODULE, "")
-    assert selected(origin) == {"quick", "main", "marked"}
-
-
-def test_edited_lesson_adds_its_solution_however_long_that_takes(clone: Path) -> None:
-    write(clone, "solutions/21_terraform.py")
-    assert selected(clone) == {"quick", "solution"}
-    assert selected(clone, "--ci") == IN_CI | {"solution", "wrong"}
-
-
-def test_lesson_option_runs_everything_about_that_lesson(clone: Path) -> None:
-    cases = '@pytest.mark.parametrize("exercise", ["20.1", "21.1"])'
-    write(clone, "tests/course/test_replay.py", f"import pytest\n{cases}\ndef test_case(exercise): pass\n")
-    assert selected(clone, "--lesson", "21") == {"solution", "wrong", "slips", "case[21.1]"}
-
-
-def test_essential_test_runs_without_the_rest_of_its_file(clone: Path) -> None:
-    tests = "def test_rest(): pass\n@pytest.mark.essential\ndef test_main(): pass\n"
-    write(clone, "tests/models/test_quorum.py", f"import pytest\npytestmark = pytest.mark.extended\n{tests}")
-    shutil.rmtree(clone / ".git")
-    assert selected(clone) == {"quick", "main"}
-    assert selected(clone, "tests/models") == {"main", "rest"}
-
-
-def test_mark_of_a_parameter_overrides_that_of_its_function(clone: Path) -> None:
-    cases = '@pytest.mark.parametrize("n", [1, pytest.param(2, marks=pytest.mark.slow)])'
-    source = f"import pytest\n@pytest.mark.slow(ci=True)\n{cases}\ndef test_case(n): pass\n"
-    write(clone, "tests/models/test_quorum.py", source)
-    shutil.rmtree(clone / ".git")
-    assert selected(clone, "--ci", "tests/models") == {"case[1]"}
-
-
-def test_named_file_runs_with_its_slow_tests(clone: Path) -> None:
-    assert selected(clone, "tests/console/test_app.py") == {"other", "guarantee"}
-
-
-def test_shards_together_have_every_test_once_and_balance_durations(clone: Path) -> None:
-    shards = [selected(clone, "--all", f"--shard={number}/2") for number in (1, 2)]
-    assert shards == [{"solution"}, selected(clone, "--all") - {"solution"}]
-
-
-def test_invalid_shard_is_refused_with_an_example(clone: Path) -> None:
-    assert "as in 2/4 for the second of four, not '5/4'" in run_pytest(clone, "--shard=5/4")
-
-
-def test_store_durations_updates_only_the_tests_that_ran(clone: Path) -> None:
-    run_pytest(clone, "--store-durations", "tests/emulator/dataplane/test_wal_archive.py")
-    stored = json.loads((clone / "tests/durations.json").read_text())
-    assert 0 < stored.pop("tests/emulator/dataplane/test_wal_archive.py") < 1
-    assert stored == DURATIONS | {next(iter(DURATIONS)): 1}
-
-
 @pytest.mark.parametrize(
-    ("subject", "path", "expected"),
+    ("options", "expected"),
     [
-        (Subject("tests/emulator/dataplane/test_wal_archive_live.py"), MODULE, 0),
-        (Subject("tests/emulator/dataplane/test_wal_archiver.py"), MODULE, 2),
-        (Subject("tests/cli/test_a.py", frozenset({"aurora_lab.emulator.dataplane.wal_archive"})), MODULE, 1),
-        (Subject("tests/emulator/controlplane/test_a.py"), MODULE, None),
-        (Subject("tests/grader/test_a.py"), MODULE, None),
-        (Subject("tests/console/browser/test_a.py"), "aurora_lab/console/static/form.js", 2),
-        (
-            Subject("tests/lessons/test_lessons.py", lessons=frozenset({"14"})),
-            "checks/lesson_14/e02_pool.py",
-            0,
-        ),
-        (
-            Subject("tests/lessons/test_lessons.py", lessons=frozenset({"14"})),
-            "solutions/14_connections.py",
-            0,
-        ),
-        (
-            Subject("tests/lessons/test_lessons.py", lessons=frozenset({"14"})),
-            "checks/lesson_15/common.py",
-            None,
-        ),
-        (Subject("tests/lessons/test_lessons.py", lessons=frozenset({"14"})), "checks/common.py", 2),
-        (Subject("tests/cli/test_a.py", covers=("docs/learners/",)), "docs/learners/terminal.md", 0),
-        (Subject("tests/cli/test_a.py", frozenset({"support.commands"})), "tests/support/commands.py", 1),
-        (Subject("tests/cli/test_a.py"), "tests/cli/test_b.py", None),
+        ("", DEFAULT),
+        ("tests", DEFAULT),
+        ("--ci", CI),
+        ("--all", ALL),
+        ("--lesson 21", {"solution[21]", "wrong"}),
+        ("tests/grader", {"rest", "solution[00]", "solution[20]", "solution[21]"}),
+        ("tests/grader --ci", {"solution[00]", "solution[20]"}),
+        ("tests/lessons/test_lesson_21.py", {"wrong"}),
     ],
 )
-def test_distance_of_a_test_to_a_changed_file(subject: Subject, path: str, expected: int | None) -> None:
-    assert distance(subject, [path]) == expected
+def test_nearest_mark_decides_the_set(project: Path, options: str, expected: set[str]) -> None:
+    assert selected(project, *options.split()) == expected
+
+
+@pytest.mark.parametrize(("option", "is_imported"), [("--ci", False), ("--all", True)])
+def test_file_of_a_later_set_is_not_imported(project: Path, option: str, is_imported: bool) -> None:
+    assert ("lesson 21 is imported" in run_pytest(project, "-s", option)) == is_imported
+
+
+def test_shards_together_have_every_test_once_and_balance_durations(project: Path) -> None:
+    shards = [selected(project, "--all", f"--shard={number}/2") for number in (1, 2)]
+    assert shards == [{"long"}, ALL - {"long"}]
+
+
+def test_invalid_shard_is_refused_with_an_example(project: Path) -> None:
+    assert "as in 2/4 for the second of four, not '5/4'" in run_pytest(project, "--shard=5/4")
+
+
+def test_store_durations_updates_only_the_tests_that_ran(project: Path) -> None:
+    run_pytest(project, "--store-durations", "tests/console/test_app.py")
+    stored = json.loads((project / "tests/durations.json").read_text())
+    assert 0 < stored.pop("tests/console/test_app.py") < 1
+    assert stored == {"tests/lessons/test_lesson_21.py::test_wrong": 40}
 
 
 @pytest.mark.parametrize(

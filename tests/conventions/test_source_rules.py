@@ -40,9 +40,7 @@ def read_text(path: Path) -> str:
     [
         ["ruff", "check", "."],
         ["ruff", "format", "--check", "."],
-        pytest.param(
-            ["mypy"], marks=pytest.mark.slow(ci=True, on_edit=True, covers=("aurora_lab/", "checks/"))
-        ),
+        pytest.param(["mypy"], marks=pytest.mark.extended),
         ["importlinter.cli", "lint_imports"],
     ],
     ids=["lint", "format", "types", "layers"],
@@ -87,6 +85,7 @@ def test_test_modules_do_not_import_each_other() -> None:
     assert [path.name for path in modules if importing.search(path.read_text("utf-8"))] == []
 
 
+@pytest.mark.extended
 def test_no_test_reads_a_folder_above_the_repository() -> None:
     """A folder that exists next to this checkout may be missing next to another clone."""
     above_root = re.compile(r"\b(?:ROOT|TOP)(?:\.parents?\b| / [\"']\.\.)")

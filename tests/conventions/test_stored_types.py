@@ -43,7 +43,7 @@ def test_generated_shapes_stub_is_up_to_date() -> None:
     )
 
 
-@pytest.mark.slow(covers="aurora_lab/emulator/controlplane/schema/")
+@pytest.mark.slow
 def test_mypy_reports_each_misspelled_document_field(tmp_path: Path) -> None:
     file = tmp_path / "slips.py"
     file.write_text(CODE_WITH_TYPOS, encoding="utf-8")

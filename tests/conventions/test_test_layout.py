@@ -11,18 +11,13 @@ OTHER_FOLDERS = {"console/browser", "conventions", "lessons", "platforms", "rele
 
 
 def test_folders_of_tests_mirror_the_package() -> None:
-    """A test in another folder wouldn't run when its code changes."""
+    """Whoever changes a package runs the tests of its folder."""
     folders = {file.parent.relative_to(TESTS_FOLDER) for file in TESTS_FOLDER.rglob("test_*.py")}
     assert {str(folder) for folder in folders if not (ROOT / "aurora_lab" / folder).is_dir()} == OTHER_FOLDERS
 
 
-def test_paths_in_marks_and_ci_scripts_exist() -> None:
-    prefixes = {
-        prefix
-        for file in TESTS_FOLDER.rglob("*.py")
-        for argument in re.findall(r"mark\.slow\([^)]*covers=([^)]*)", file.read_text(encoding="utf-8"))
-        for prefix in re.findall(r'"(.+?)"', argument)
-    }
+def test_paths_in_ci_scripts_exist() -> None:
+    prefixes = set()
     for script in (ROOT / ".ci/run", *ROOT.glob(".github/workflows/*.yml")):
         text = script.read_text(encoding="utf-8").replace("$api", "tests/emulator/controlplane")
         prefixes.update(re.findall(r"(?<![\w/])tests/[\w./]+", text))

@@ -110,7 +110,6 @@ def test_known_mistake_uses_catalog_explanation_and_unknown_one_its_own() -> Non
     assert run_check(make_exercise(other), None, {}).explanation == "its own words"
 
 
-@pytest.mark.slow(ci=True)
 def test_explanation_of_mistake_includes_security_group_problems() -> None:
     class Region:
         def security_group_problems(self) -> list[str]:

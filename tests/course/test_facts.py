@@ -80,6 +80,7 @@ def test_every_cited_figure_from_api_model_is_compared_with_it() -> None:
     assert with_figures <= {number for number, *_ in FACTS_IN_API_MODEL}
 
 
+@pytest.mark.extended
 def test_every_citation_in_code_refers_to_existing_fact() -> None:
     files = [
         *ROOT.glob("aurora_lab/**/*.py"),

@@ -484,7 +484,7 @@ def test_fault_calls_lab_api_and_describes_result(
     assert calls[1] == ("fault", expected)
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_fault_card_is_displayed_once_at_any_position_in_cell(tmp_path: Path) -> None:
     cell = "lab.fault('az', 'a', 'hurt')\nprint('between')\nlab.fault('moon', 'a')"
     program = f"""

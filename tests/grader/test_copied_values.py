@@ -216,7 +216,7 @@ def answer_with_backtrack_time(printed: str) -> str:
 @pytest.mark.parametrize(
     ("exercise", "answer", "mistake"),
     [
-        pytest.param("05.3", answer_with_host, "", id="a host name", marks=pytest.mark.slow(ci=True)),
+        pytest.param("05.3", answer_with_host, "", id="a host name", marks=pytest.mark.extended),
         pytest.param("12.1", answer_with_time(0), "", id="the correct time", marks=pytest.mark.slow),
         pytest.param("12.1", answer_with_time(2), "too-late", id="a later time", marks=pytest.mark.slow),
         pytest.param("16.2", answer_with_pid("stocktake"), "", id="the correct pid", marks=pytest.mark.slow),

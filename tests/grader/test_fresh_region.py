@@ -11,7 +11,7 @@ from aurora_lab.grader.fresh_region import GRADING_SCALE, fresh_region
 from aurora_lab.testing.cluster import create_cluster
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_grading_region_rejects_create_extension_postgis() -> None:
     if rdsutils.find_compiled_library(rdsutils.MAJORS[0]) is None:
         pytest.skip("there is no rdsutils for this system")

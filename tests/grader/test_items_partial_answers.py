@@ -23,7 +23,7 @@ from support.grader.submissions import CREATE_INSTANCE
 
 PLACES = find_places()
 
-pytestmark = pytest.mark.slow(ci=True)
+pytestmark = pytest.mark.extended
 
 SEARCH_FOR_SOLUTION = """
 import linecache, pathlib

@@ -16,7 +16,6 @@ from support.commands import run_command
 
 PLACES = find_places()
 SOLVED = PLACES.source_path("00").with_suffix(".ipynb")
-IN_EVERY_CI_RUN = pytest.mark.slow(ci=True)
 
 
 def run_pytest(folder: Path, *arguments: str | Path) -> tuple[dict[str, str], str]:
@@ -41,7 +40,6 @@ def failed_cells(outcomes: dict[str, str]) -> list[str]:
     return sorted(name for name, outcome in outcomes.items() if outcome != "PASSED")
 
 
-@IN_EVERY_CI_RUN
 def test_nbval_fails_only_check_cells_of_wrong_answers(tmp_path: Path) -> None:
     notebook = notebooks.read(SOLVED)
     wrong = {"answer-00-1": 'version = "9.6"', "answer-00-5": 'who = "nobody"', "answer-00-6": ""}
@@ -103,7 +101,7 @@ def test_shift_notebook_is_rejected_with_grade_command_hint(tmp_path: Path) -> N
     assert "Use: aurora-lab grade " in output
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("path", "command"),
     [(SOLVED, f"pytest --nbval-lax {SOLVED}"), (PLACES.checks_path("05"), "aurora-lab points 05")],

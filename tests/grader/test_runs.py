@@ -69,6 +69,12 @@ def test_fix_further_down_is_checked_where_the_learner_checked_it(grading):
     assert grade(grading, edited) == ([2, 2, 2], 1)
 
 
+def test_fix_further_down_counts_although_a_retry_came_between(grading):
+    edited = solve(answer_93_1="answer_1 = 0", answer_93_2="answer_2 = answer_1 + 1")
+    edited.add(len(edited.cells), 'answer_1 = globals().get("answer_3", 0) - 2\nlab.check("93.1")')
+    assert grade(grading, edited)[0] == [2, 2, 2]
+
+
 def test_solution_that_a_retry_has_run_passes_no_later_check_of_its_exercise(grading):
     edited = solve(answer_93_1="answer_1 = 0", answer_93_2="answer_2 = answer_1 + 1")
     edited.add(edited.index("check-93-2"), 'lab.check("93.1")')

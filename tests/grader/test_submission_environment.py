@@ -19,7 +19,7 @@ DESCRIBE_CLUSTERS = "import boto3; assert boto3.client('rds').describe_db_cluste
 
 
 @pytest.mark.root
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_kernel_of_other_user_without_namespaces_can_call_region_api(
     shared_fork_server: SharedResources,
 ) -> None:

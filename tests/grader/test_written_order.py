@@ -107,6 +107,7 @@ class RandomLearner:
         return made
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("lesson", LESSONS)
 def test_learners_code_runs_once_in_order_and_before_its_check(lesson):
     edits = ("split", "merge", "duplicate", "paste", "move", "add", "rewrite_in_place", "lose_metadata")
@@ -137,6 +138,7 @@ def test_learners_code_runs_once_in_order_and_before_its_check(lesson):
         }, (seed, made)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("lesson", LESSONS)
 def test_edits_that_remove_no_code_make_the_grader_repeat_and_drop_none(lesson):
     for seed in range(SEQUENCES):
@@ -218,6 +220,7 @@ def test_example_that_was_rewritten_in_place_is_an_answer_and_keeps_its_variable
     assert [cell.source for cell in (block.before_answer[-1], block.answer[0])] == [before, example.source]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("source", ['lab.check("00.1")\n' * 50_000, "(" * 100_000, "a.b" * 300_000, "\0"])
 def test_huge_or_broken_cell_is_passed_on(source):
     edited = EditedNotebook.solve("04")

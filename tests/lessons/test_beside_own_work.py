@@ -124,7 +124,9 @@ def solve(kernel, lesson, runs):
     ("number", "edition"),
     [
         *(
-            pytest.param(number, "", id=number, marks=pytest.mark.slow(ci=number == "00"))
+            pytest.param(
+                number, "", id=number, marks=pytest.mark.extended if number == "00" else pytest.mark.slow
+            )
             for number in PLACES.lesson_numbers()
         ),
         *(pytest.param(number, "", id=f"{number}-again", marks=pytest.mark.slow) for number in ("00", "05")),

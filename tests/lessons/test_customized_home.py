@@ -19,8 +19,8 @@ from support.course.lesson_sources import skip_without_programs
 
 PLACES = find_places()
 
-pytestmark = [pytest.mark.slow(covers="aurora_lab/common/environment.py"), pytest.mark.timeout(900)]
-IN_CI = pytest.param("00", marks=pytest.mark.slow(ci=True))
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
+IN_CI = pytest.param("00", marks=pytest.mark.extended)
 
 
 @pytest.fixture
@@ -89,7 +89,7 @@ def test_shuffled_cells_never_contact_users_account(home: CustomizedHome, solved
     assert "Run the lesson's first cell" in outputs or "name 'rds' is not defined" in outputs
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_non_lesson_notebook_still_uses_users_account(home: CustomizedHome) -> None:
     shutil.copy(PLACES.notebook_path("00"), home.notebooks)
     notebook = notebooks.new_notebook()

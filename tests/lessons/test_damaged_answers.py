@@ -109,6 +109,7 @@ def assert_passes_have_reasons(lesson: str, passes: list[str]) -> None:
     assert not unused, f"These no longer pass, so remove them from {REASONS.name}: {unused}"
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("lesson", find_places().lesson_numbers())
 def test_check_names_a_mistake_instead_of_crashing(lesson: str, assert_expected) -> None:
     lines = []

@@ -11,7 +11,7 @@ from support.course.browser_learner import open_as_learner
 from support.course.lesson_sources import load_source
 
 pytestmark = [
-    pytest.mark.slow(covers=("aurora_lab/course/formats/cell_roles.py", "aurora_lab/cli/learning/")),
+    pytest.mark.slow,
     pytest.mark.browser,
     pytest.mark.timeout(1200),
 ]

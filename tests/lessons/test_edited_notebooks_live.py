@@ -13,7 +13,7 @@ from support.course.cell_edits import EditedNotebook
 from support.course.lesson_runs import grade_lesson
 
 pytestmark = [
-    pytest.mark.slow(covers=("aurora_lab/grader/", "aurora_lab/course/formats/")),
+    pytest.mark.slow,
     pytest.mark.timeout(1800),
 ]
 

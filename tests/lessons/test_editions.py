@@ -65,6 +65,7 @@ def list_code(notebook):
     ]
 
 
+@pytest.mark.extended
 def test_build_archives_each_edition_that_it_replaces(course):
     handed_out = [
         edit_and_build(course, "lab.map()  # shows", f"lab.map()  # shows{week % 10}") for week in range(11)

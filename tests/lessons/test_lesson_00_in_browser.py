@@ -1,4 +1,4 @@
-"""Tests the first lesson with our plugins and without. `.ci/run` repeats it in the oldest and the newest JupyterLab."""
+"""Tests the first lesson with our plugins and without. `.ci/run` repeats it with the installed wheel."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def take_lesson(page, last, *, runs_checks):
     lesson.solve("00.2", last, runs_checks=runs_checks)
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_checks_follow_their_answers_and_an_open_tab_notices_an_update():
     require_chromium()
     with serve_lesson("00") as url, open_browser_page(url) as page:
@@ -34,7 +34,7 @@ def test_checks_follow_their_answers_and_an_open_tab_notices_an_update():
         expect(page.get_by_text("The lab has been updated.")).to_be_visible()
 
 
-@pytest.mark.slow(covers="aurora_lab/cli/learning/")
+@pytest.mark.slow
 def test_without_our_plugins_a_lesson_runs_and_says_what_is_missing():
     require_chromium()
     with serve_lesson("00") as url, open_browser_page(url, blocked=PLUGIN_FILES) as page:

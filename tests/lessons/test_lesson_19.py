@@ -109,7 +109,7 @@ def take_lesson(learner: Learner, choices: dict[str, Any]) -> None:
     learner.commands["19.8"] = find_solution(load_source("19"), "19.8")
 
 
-@pytest.mark.slow(covers="aurora_lab/console/")
+@pytest.mark.slow
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(
     ("choices", "language"),
@@ -127,7 +127,7 @@ def test_notebook_with_console_code_gets_full_points(
     assert sum(item.points for item in results) == len(LESSON.exercises)
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_first_exercise_of_lesson_02_can_be_solved_in_console() -> None:
     with start_local_region() as region:
         learner = Learner(region)

@@ -51,15 +51,13 @@ def assert_full_points(lesson: str, results: list[Result]) -> None:
     }
 
 
-@pytest.mark.parametrize(
-    "lesson",
-    [
-        pytest.param(number, marks=pytest.mark.slow(ci=not lesson.needs_terraform, on_edit=True))
-        if number != "00"
-        else pytest.param(number, marks=pytest.mark.essential)
-        for number, lesson in LESSONS.items()
-    ],
-)
+def lessons(in_set: pytest.MarkDecorator, *numbers: str) -> list[object]:
+    """Return all lessons as parameters, with the mark on those of `numbers`."""
+    return [pytest.param(number, marks=in_set if number in numbers else ()) for number in LESSONS]
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("lesson", lessons(pytest.mark.essential, "00"))
 def test_solution_passes_with_full_points(
     lesson: str, shared: SharedResources, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -70,10 +68,8 @@ def test_solution_passes_with_full_points(
     assert_full_points(lesson, grade_lesson(lesson, shared=shared))
 
 
-@pytest.mark.parametrize(
-    "lesson",
-    [pytest.param(number, marks=pytest.mark.slow(ci=number == "00", first=True)) for number in LESSONS],
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("lesson", lessons(pytest.mark.extended, "00", "05"))
 def test_wrong_answers_fail_with_their_own_mistakes(
     lesson: str,
     shared: SharedResources,
@@ -116,7 +112,7 @@ def test_unanswered_lesson_earns_no_points(lesson: str, shared: SharedResources)
 
 
 @pytest.mark.containers
-@pytest.mark.parametrize("lesson", LESSONS)
+@pytest.mark.parametrize("lesson", lessons(pytest.mark.extended, "00"))
 def test_solutions_pass_on_container_runtime(lesson: str, container_skip_reason: str | None) -> None:
     if container_skip_reason:
         pytest.skip(f"containers cannot run here: {container_skip_reason}")

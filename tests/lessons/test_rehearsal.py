@@ -28,7 +28,7 @@ from support.course.pasted_blocks import (
 )
 from support.live.region import PASSWORD, start_local_region
 
-pytestmark = [pytest.mark.slow(covers=("solutions/", "docs/learners/")), pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
 PAGE = "docs/learners/first-cluster.md"
 CURL = """#!/bin/sh

@@ -100,7 +100,7 @@ def test_read_number_explains_why_value_is_not_number(value: object, expected: s
     assert repr(value) in raised.value.seen
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_require_cluster_detects_rename_and_suggests_working_fix() -> None:
     with start_local_region() as region:
         view, name = RegionView.from_home(region.home), region.create_cluster(0, prefix="tickets")

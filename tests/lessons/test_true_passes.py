@@ -11,7 +11,7 @@ from aurora_lab.course.records.progress import ProgressLog
 from support.course.learner_kernel import start_learner_kernel
 
 pytestmark = [
-    pytest.mark.slow(covers=("aurora_lab/course/checkpoints", "aurora_lab/course/kernel/rerun")),
+    pytest.mark.slow,
     pytest.mark.timeout(600),
 ]
 

@@ -21,7 +21,7 @@ from support.live.rds_instances import create_rds_instance
 from support.live.region import MASTER_USERNAME, PASSWORD, start_local_region
 from support.shells import REQUIRE_SUCCESS
 
-pytestmark = [pytest.mark.slow(covers="solutions/"), pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
 CLUSTERS = {
     "03": ("tickets", 5),

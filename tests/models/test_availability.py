@@ -57,6 +57,7 @@ def test_time_to_loss_of_one_and_two_copies_matches_textbook_formulas() -> None:
     assert mean_time_to_loss(1, Placement((1, 1)), safe) == pytest.approx((3 / 10 + 1) / (2 / 100), rel=1e-6)
 
 
+@pytest.mark.extended
 @given(ANY_RATES)
 @settings(deadline=None, max_examples=25)
 def test_larger_quorum_never_increases_time_to_loss(rates: Rates) -> None:

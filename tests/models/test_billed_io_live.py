@@ -81,7 +81,7 @@ def test_volume_shrinks_after_drop_but_not_after_delete(fast_clock_region: Local
     )
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_unused_index_adds_page_reads_and_wal_writes_to_inserts(fast_clock_region: LocalRegion) -> None:
     """An insert has to read the index's pages (FACTS 8.30, 8.31)."""
     name = fast_clock_region.create_cluster(instances=1)

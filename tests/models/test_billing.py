@@ -209,6 +209,8 @@ def test_unmeasured_usage_is_listed_but_not_charged() -> None:
     ]
     optimized = monthly_bill(replace(usage, io_optimized=OPTIMIZED)).not_measured
     assert not [missing for missing in optimized if "I/Os" in missing]
+    switched = replace(usage, io_optimized=Curve.steps([(0, 0), (100, 1)]))
+    assert monthly_bill(switched).not_measured == result.not_measured
 
 
 def test_rds_multi_az_costs_double_and_dsql_free_tier_is_deducted() -> None:
@@ -253,7 +255,7 @@ def test_format_money_rounds_half_up_to_cents(amount: str, text: str) -> None:
     assert format_money(Fraction(amount)) == text
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 @settings(deadline=None)  # parallel tests compete for the CPU
 @given(GLOBAL_USAGES, st.lists(HOURS, min_size=3, max_size=3).map(sorted))
 def test_bill_equals_sum_of_bills_of_its_subperiods(usage: ClusterUsage, hours: list[Fraction]) -> None:
@@ -280,6 +282,7 @@ def test_splitting_period_never_increases_free_tier(
     assert bill(BOOK, usage, 0, end).total <= parts
 
 
+@pytest.mark.extended
 @settings(deadline=None)
 @given(
     CLUSTER_USAGES,
@@ -297,13 +300,14 @@ def test_additional_usage_never_lowers_bill(
     assert bill(BOOK, larger, 0, 1000).total >= bill(BOOK, usage, 0, 1000).total
 
 
+@pytest.mark.extended
 @settings(deadline=None)
 @given(CLUSTER_USAGES, HOURS, HOURS)
 def test_longer_period_never_lowers_bill(usage: ClusterUsage, end: Fraction, extra: Fraction) -> None:
     assert bill(BOOK, usage, 0, end + extra).total >= bill(BOOK, usage, 0, end).total
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 @settings(deadline=None)
 @given(CLUSTER_USAGES, HOURS)
 def test_empty_period_or_empty_cluster_costs_zero(usage: ClusterUsage, hour: Fraction) -> None:
@@ -313,6 +317,7 @@ def test_empty_period_or_empty_cluster_costs_zero(usage: ClusterUsage, hour: Fra
     assert compute_break_even(BOOK, ClusterUsage("shop"), 0, hour).largest_term == ""
 
 
+@pytest.mark.extended
 @settings(deadline=None)
 @given(GLOBAL_USAGES, st.fractions(Fraction(1, 100), 10, max_denominator=100))
 def test_standard_and_io_optimized_bills_are_equal_at_break_even(

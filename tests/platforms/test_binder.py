@@ -49,7 +49,7 @@ def is_serving(lab):
         return lab.call_api("api/status")
 
 
-@pytest.mark.slow(covers=".binder/")
+@pytest.mark.slow
 def test_course_starts_behind_binders_prefix_and_fits_its_memory():
     with temporary_server_folder() as folder, (folder / "stderr").open("w") as stderr:
         port, home = find_free_port(), Home(folder / "home")

@@ -109,7 +109,7 @@ def alarms_in_state(region, state):
     return {alarm["AlarmName"] for alarm in alarms}
 
 
-@pytest.mark.slow(covers="docs/learners/production/")
+@pytest.mark.slow
 @pytest.mark.timeout(1500)
 def test_production_configuration_reports_failures_and_leaves_a_snapshot_that_restores(terraform, tmp_path):
     with start_local_region() as region:
@@ -167,7 +167,7 @@ def test_production_configuration_reports_failures_and_leaves_a_snapshot_that_re
         assert region.query(endpoint, "SELECT count(*) FROM orders", **PRODUCTION_LOGIN) == [(100,)]
 
 
-@pytest.mark.slow(covers="docs/learners/production/")
+@pytest.mark.slow
 @pytest.mark.timeout(1500)
 def test_production_configuration_keeps_its_zones_and_can_become_global(terraform, tmp_path):
     with start_local_region() as region:

@@ -19,7 +19,7 @@ WINDOWS = ("x86_64-pc-windows-msvc", "aarch64-pc-windows-msvc")
 NEWEST_PYTHON = "3.15"
 """What uv downloads on a fresh machine."""
 
-pytestmark = pytest.mark.slow(covers="pyproject.toml")
+pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize("system", SYSTEMS + WINDOWS)

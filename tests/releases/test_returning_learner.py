@@ -31,7 +31,7 @@ FIXED_SCRIPT_ADDRESS = "ca812e08"
 @pytest.mark.parametrize(
     "release",
     [
-        pytest.param(NEWEST_RELEASE, marks=pytest.mark.slow(ci=True)),
+        pytest.param(NEWEST_RELEASE, marks=pytest.mark.extended),
         pytest.param(FIXED_SCRIPT_ADDRESS, marks=pytest.mark.slow),
     ],
 )

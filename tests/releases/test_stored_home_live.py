@@ -16,9 +16,9 @@ from aurora_lab.emulator.runtime.binaries import BIN_VARIABLE
 from aurora_lab.emulator.runtime.versions import ensure_binaries
 from support.commands import run_command
 from support.live.region import LocalRegion, eventually
-from support.releases.commits import NEWEST_RELEASE, RELEASES, STORAGE_CODE, home_marks, open_release_home
+from support.releases.commits import NEWEST_RELEASE, open_release_home, releases_with
 
-pytestmark = home_marks()
+pytestmark = [pytest.mark.extended, pytest.mark.user, pytest.mark.timeout(1800)]
 
 
 NEWER_MAJOR = "18"
@@ -28,7 +28,7 @@ RELEASES_WITH_NEWER_MAJOR = [
 ]
 
 
-@pytest.fixture(scope="module", params=[*RELEASES, *RELEASES_WITH_NEWER_MAJOR], ids=str)
+@pytest.fixture(scope="module", params=[*releases_with(), *RELEASES_WITH_NEWER_MAJOR], ids=str)
 def region(request: pytest.FixtureRequest) -> Iterator[LocalRegion]:
     """Today's region on a release's home, optionally with another default PostgreSQL."""
     release, default = request.param if isinstance(request.param, tuple) else (request.param, None)
@@ -118,7 +118,7 @@ def test_old_rds_instance_accepts_connections(region: LocalRegion) -> None:
     eventually(accepts_connections, "the RDS instance answers")
 
 
-@pytest.mark.slow(covers=(*STORAGE_CODE, "aurora_lab/emulator/dataplane/upgrading.py"))
+@pytest.mark.slow
 def test_old_cluster_keeps_version_17_and_its_snapshot_can_be_upgraded_to_18(region: LocalRegion) -> None:
     (default,) = region.rds.describe_db_engine_versions(Engine="aurora-postgresql", DefaultOnly=True)[
         "DBEngineVersions"

@@ -12,9 +12,9 @@ import pytest
 from aurora_lab.emulator.controlplane.replica_clusters.steps import PROMOTED_MESSAGE
 from support.live.rds_instances import describe_rds_instance, instance_host
 from support.live.region import LocalRegion, eventually
-from support.releases.commits import home_marks, open_release_home, releases_with
+from support.releases.commits import open_release_home, releases_with
 
-pytestmark = home_marks()
+pytestmark = [pytest.mark.extended, pytest.mark.timeout(1800)]
 COUNT_ITEMS = "SELECT count(*) FROM item"
 
 

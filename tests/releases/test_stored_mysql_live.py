@@ -16,9 +16,9 @@ from aurora_lab.course.records.progress import FORGOTTEN, PASSED, REMEMBERED, Pr
 from aurora_lab.emulator.client.client import endpoint_ip_addresses
 from support.live.mysql_cluster import require_mysql_runtime
 from support.live.region import LocalRegion, eventually, unique_name
-from support.releases.commits import home_marks, open_release_home, releases_with
+from support.releases.commits import open_release_home, releases_with
 
-pytestmark = home_marks()
+pytestmark = [pytest.mark.extended, pytest.mark.timeout(1800)]
 COUNT_ROWS = "SELECT COUNT(*) FROM item"
 DEFAULTS = {
     "361d4cf6": ("8.4.2", 0, 1),
@@ -28,6 +28,7 @@ DEFAULTS = {
     "06f3f631": ("8.4.7", 1, 0),
     "7dd55e15": ("8.4.7", 1, 0),
     "143e4f8a": ("8.4.7", 1, 0),
+    "5f119cef": ("8.4.7", 1, 0),
 }
 """Each release's defaults for a new cluster: Aurora version, required TLS and strict SQL mode."""
 

@@ -12,9 +12,9 @@ import pytest
 
 from aurora_lab.common.home_layout import inspect_home
 from support.live.region import TIMEOUT_SECONDS, LocalRegion, eventually
-from support.releases.commits import RELEASES, home_marks, open_release_home, releases_with
+from support.releases.commits import RELEASES, open_release_home, releases_with
 
-pytestmark = home_marks()
+pytestmark = [pytest.mark.extended, pytest.mark.timeout(1800)]
 WITHOUT_STORED_SECRETS = ("e6aeac2", "361d4cf6")
 """These releases didn't store a user's own secrets when the region stopped."""
 

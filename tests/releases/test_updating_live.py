@@ -36,7 +36,6 @@ def set_release_history(region: LocalRegion, *releases: str) -> None:
         store.put("Region", "releases", {"ran": list(releases)})
 
 
-@pytest.mark.slow(ci=True)
 def test_outdated_region_is_restarted_once_idle_and_keeps_data_and_settings(
     region: LocalRegion, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -62,7 +61,6 @@ def test_outdated_region_is_restarted_once_idle_and_keeps_data_and_settings(
     assert client.region_status(region.home)["releases"] == ["0000000000", release.region_code_digest()]
 
 
-@pytest.mark.slow(ci=True)
 def test_concurrent_upgrades_restart_region_only_once(region: LocalRegion) -> None:
     set_release_history(region, "0000000000")
     before = region.info.pid

@@ -14,7 +14,7 @@ PLACES = find_places()
 MAX_BYTES = 80_000
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_real_failover_is_recorded_from_the_crash_to_the_reconnection() -> None:
     steps = [(step["kind"], step["instance"]) for step in animation.record_failover()["steps"]]
     assert steps[:4] == [

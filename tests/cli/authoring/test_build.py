@@ -139,7 +139,6 @@ def _solution_lines(cell: SourceCell) -> list[str]:
     return [line for line in lines[begin + 1 : end] if len(line) > 30 and line not in given]
 
 
-@pytest.mark.slow(ci=True)
 def test_ctrl_c_interrupts_execution_and_kills_the_kernel(tmp_path: Path) -> None:
     notebook = notebooks.new_notebook()
     notebook.cells.append(

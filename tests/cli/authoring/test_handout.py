@@ -69,7 +69,6 @@ def test_handout_checks_contain_no_wrong_answer_calls_or_teacher_notes(
     assert [note for note in notes if note in code] == []
 
 
-@pytest.mark.slow(ci=True)
 def test_handout_contains_no_solutions(handout: CoursePaths) -> None:
     assert not handout.solutions.exists()
     texts = {
@@ -112,7 +111,6 @@ def test_handout_has_what_docker_compose_needs(handout: CoursePaths) -> None:
     assert (handout.root / ".dockerignore").is_file()
 
 
-@pytest.mark.slow(ci=True)
 def test_notes_command_in_handout_reports_missing_sources(handout: CoursePaths) -> None:
     environ = {name: value for name, value in os.environ.items() if name != COURSE_ENV_VAR}
     result = run_command(

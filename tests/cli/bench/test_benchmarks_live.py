@@ -60,14 +60,7 @@ def run_benchmark(monkeypatch, capsys):
     return run
 
 
-def covering(name, *values):
-    file = command.BENCHMARKS[name].__module__.replace(".", "/") + ".py"
-    return pytest.param(name, *values, marks=pytest.mark.slow(covers=file), id=name)
-
-
-@pytest.mark.parametrize(
-    "name", [covering(name) for name in command.BENCHMARKS if name not in TESTED_ELSEWHERE]
-)
+@pytest.mark.parametrize("name", [name for name in command.BENCHMARKS if name not in TESTED_ELSEWHERE])
 def test_benchmark_has_results_and_a_baseline_for_each_target(run_benchmark, name):
     rows = run_benchmark(name)
     assert [row["failure"] for row in rows if row["failure"]] == []
@@ -80,22 +73,20 @@ def test_benchmark_has_results_and_a_baseline_for_each_target(run_benchmark, nam
 @pytest.mark.parametrize(
     ("name", "sabotage", "failure"),
     [
-        covering("open", lambda patch: patch.setattr(learner, "PLAIN_CELL", "1 / 0"), "division by zero"),
-        covering(
+        ("open", lambda patch: patch.setattr(learner, "PLAIN_CELL", "1 / 0"), "division by zero"),
+        (
             "points",
             lambda patch: patch_imports(
                 patch, learner, subprocess, check_output=lambda *_, **__: "✗".encode()
             ),
             "didn't get all points",
         ),
-        covering(
+        (
             "savepoints",
             lambda patch: patch.setattr(SavepointClient, "begin", lambda *_: ("", "the disk is full")),
             "the disk is full",
         ),
-        covering(
-            "logs", lambda patch: patch.setattr(PageIterator, "__iter__", lambda _: iter(())), "only 0 bytes"
-        ),
+        ("logs", lambda patch: patch.setattr(PageIterator, "__iter__", lambda _: iter(())), "only 0 bytes"),
     ],
 )
 def test_work_that_failed_is_an_error_and_not_a_fast_result(

@@ -70,6 +70,7 @@ def browser() -> Iterator[Browser]:
             client.stop_region(home)
 
 
+@pytest.mark.extended
 def test_server_extension_imports_nothing_of_the_console() -> None:
     code = (
         "import sys, aurora_lab.cli.learning.console_server;"

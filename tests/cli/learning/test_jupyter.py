@@ -194,8 +194,8 @@ def test_second_open_reuses_server_and_ctrl_c_stops_it_cleanly(tmp_path: Path, r
     assert region.calls == []
 
 
+@pytest.mark.slow
 @pytest.mark.root
-@pytest.mark.slow(ci=True)
 def test_jupyterlab_runs_as_user_without_home_folder(region: StubLabApi, home: Home, tmp_path: Path) -> None:
     nobody = pwd.getpwnam("nobody").pw_uid
     skip_unless_world_accessible(Path(sys.executable).resolve())

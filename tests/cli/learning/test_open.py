@@ -178,6 +178,7 @@ def test_last_exercise_ends_at_its_check_and_is_never_overwritten(run_cli, works
     assert (run_cli("93.3").exit_code, path.read_text()) == (0, "my work")
 
 
+@pytest.mark.extended
 @pytest.mark.usefixtures("running")
 @pytest.mark.parametrize(
     ("release", "notices"), [(None, []), ("0.0.1", [open_module.OUTDATED_SERVER_MESSAGE])]
@@ -200,6 +201,7 @@ def test_error_in_a_solution_is_reported_and_the_exercise_still_opens(run_cli, l
     assert (result.exit_code, lab.sessions[0][0]) == (0, f"{RUNNING_URL}api/sessions")
 
 
+@pytest.mark.extended
 @pytest.mark.usefixtures("running")
 @pytest.mark.parametrize(
     ("error", "message"),

@@ -133,7 +133,7 @@ def test_failed_shell_cell_is_reported_without_pythons_exception(ending: str, ex
 
 
 @pytest.mark.user
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_correct_answers_outside_answer_cells_earn_full_points(learner: Learner) -> None:
     """The course in this test is a handout, so grading has to work without the solutions."""
     write_handout(PLACES, learner.folder / "course")

@@ -22,11 +22,12 @@ from support.live.region import eventually, start_local_region
 
 TIMEOUT_SECONDS = 60.0
 
-pytestmark = [marks.isolated_cli, pytest.mark.slow(ci=True)]
+pytestmark = [marks.isolated_cli, pytest.mark.extended]
 
 FIXED_OUTCOME = Outcome("no index", "vouchers", 61.0, 75.0, True, ["vouchers", "index"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("number", "code"),
     [

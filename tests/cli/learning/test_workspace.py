@@ -179,7 +179,7 @@ steps = st.lists(
 )
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 @settings(max_examples=150, deadline=None)
 @given(steps)
 def test_no_sequence_of_updates_and_resets_loses_learners_work(actions: list[tuple[str, str]]) -> None:

@@ -16,7 +16,7 @@ from support.live.region import LocalRegion
 
 COMMAND = [sys.executable, "-m", "aurora_lab.cli", "console", "--no-browser"]
 
-pytestmark = pytest.mark.slow(ci=True)
+pytestmark = pytest.mark.extended
 
 
 def test_printed_address_opens_the_console_and_ctrl_c_leaves_the_region_running(

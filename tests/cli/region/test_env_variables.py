@@ -69,7 +69,7 @@ def test_activation_points_at_region_and_removes_conflicting_variables() -> None
     assert after["PATH"].split(os.pathsep) == [str(HOME.programs_folder), *program_folders(TOOLS), "/usr/bin"]
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 @given(environments, paths)
 def test_deactivation_restores_original_environment(before: dict[str, str], path: list[str]) -> None:
     before = {**before, "PATH": os.pathsep.join(path)}

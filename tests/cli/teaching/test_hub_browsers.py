@@ -108,7 +108,7 @@ def assert_only_own_theme_and_tabs(page: Page, name: str) -> None:
 
 
 @pytest.mark.browser
-@pytest.mark.slow(covers=("aurora_lab/cli/learning/jupyter.py", "docker/workshop"))
+@pytest.mark.slow
 @pytest.mark.timeout(1800)
 @pytest.mark.skipif(not importlib.util.find_spec("jupyterhub"), reason="not installed: jupyterhub")
 def test_two_learners_keep_their_own_theme_and_tabs_also_after_a_restart() -> None:

@@ -39,7 +39,6 @@ def target() -> Iterator[TortureTarget]:
         yield shared_target
 
 
-@pytest.mark.slow(ci=True)
 @pytest.mark.timeout(300 + 15 * FAULTS)
 def test_random_faults_lose_no_acknowledged_write(target: TortureTarget) -> None:
     seed = int(os.environ.get("AURORA_LAB_SEED", random.randrange(1 << 30)))
@@ -51,7 +50,7 @@ def test_random_faults_lose_no_acknowledged_write(target: TortureTarget) -> None
     assert report.restores[1:2] == ["from a snapshot"]
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow
 def test_apply_fault_returns_false_for_already_killed_node_or_instance(target: TortureTarget) -> None:
     for kind, name in ("storage-node", "a1"), ("instance", target.writer_and_readers()[0]):
         assert target.apply_fault(kind, name, "kill")

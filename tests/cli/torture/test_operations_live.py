@@ -198,15 +198,8 @@ def find_wrong_outcome(operations, name, refusal):
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize(
-    "kind",
-    [
-        pytest.param(
-            name, marks=pytest.mark.slow(ci=name in ("postgresql", "rds"), covers="aurora_lab/emulator/")
-        )
-        for name in KINDS
-    ],
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", KINDS)
 def test_each_operation_loses_no_row_or_is_refused(kind):
     wrong = {}
     with start_local_region() as region:

@@ -14,17 +14,12 @@ from support.scripts.mutants import mutant_target_factory
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
 
-@pytest.mark.slow(ci=True)
 @pytest.mark.parametrize(
     ("engine", "expected"),
     [
         ("postgres", ["before a new base", "from a stopped source"]),
         ("dsql", ["before a new base", "from a deleted source"]),
-        pytest.param(
-            "aurora-mysql",
-            ["by a backtrack", "from a stopped source"],
-            marks=pytest.mark.slow(covers="aurora_lab/emulator/dataplane/mysql/"),
-        ),
+        ("aurora-mysql", ["by a backtrack", "from a stopped source"]),
     ],
 )
 def test_restores_under_faults_have_every_acknowledged_write(engine: str, expected: list[str]) -> None:

@@ -10,7 +10,7 @@ from support.console_client import ConsoleClient, open_app
 from support.live.region import LocalRegion
 from support.waiting import eventually
 
-pytestmark = pytest.mark.slow(ci=True)
+pytestmark = pytest.mark.extended
 
 
 @pytest.fixture

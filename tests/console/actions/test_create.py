@@ -15,7 +15,7 @@ from support.waiting import eventually
 pytestmark = pytest.mark.extended
 
 EASY, EXPRESS, FULL = (f"create-database?method={method}" for method in ("easy", "express", "full"))
-uses_ec2 = pytest.mark.slow(ci=True)
+uses_ec2 = pytest.mark.extended
 
 
 def test_easy_create_also_creates_a_writer_named_after_the_cluster(

@@ -8,7 +8,7 @@ from support.console_client import PASSWORD, ConsoleClient
 from support.fakes.region import FakeRegion
 from support.waiting import eventually
 
-pytestmark = pytest.mark.slow(ci=True)
+pytestmark = pytest.mark.extended
 
 
 def test_summary_lists_the_changes_and_only_they_are_sent(

@@ -17,7 +17,7 @@ NEW_NETWORK = {
     "Virtual private cloud (VPC)": "Create new VPC",
     "New VPC security group name": "mine",
 }
-pytestmark = pytest.mark.slow(ci=True)
+pytestmark = pytest.mark.extended
 
 
 def test_new_network_lets_in_this_machine_and_its_ids_are_variables(

@@ -92,6 +92,7 @@ def test_full_configuration_creates_a_network_and_a_proxy_which_can_be_deleted(r
         expect(console.row("shop-proxy")).to_have_count(0)
 
 
+@pytest.mark.extended
 def test_refused_form_shows_the_api_error_and_keeps_the_input(console: ConsolePage) -> None:
     before = describe_state(console.home)
     console.follow("Create database")

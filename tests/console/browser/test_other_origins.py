@@ -78,6 +78,7 @@ def test_browser_without_the_token_gets_nothing(
     assert len(manual_snapshots(console)) == 1
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("host", ["127.0.0.1", "localhost"], ids=["same site", "cross site"])
 def test_page_of_another_origin_gets_nothing_in_a_signed_in_browser(
     console: ConsolePage, other_page_url: str, host: str

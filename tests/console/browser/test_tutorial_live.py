@@ -55,7 +55,7 @@ def run_psql(runner: ScriptRunner, home: Home, line: str, sql: str) -> str:
     return runner.run(home, "cli", script).strip()
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow
 def test_create_connect_add_reader_fail_over_and_delete(recorder: Recorder) -> None:
     with recorder.record_and_replay(start_region=real_region, serve=run_console_command) as console:
 

@@ -9,7 +9,7 @@ from aurora_lab.console.pages.query import MAX_ROWS
 from support.console_client import ConsoleClient, Page, open_app, text_of
 from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion
 
-pytestmark = pytest.mark.slow(ci=True)
+pytestmark = pytest.mark.extended
 
 
 @pytest.fixture

@@ -14,7 +14,6 @@ from support.fakes.script import patch_everywhere
 pytestmark = pytest.mark.extended
 
 
-@pytest.mark.slow(ci=True)
 def test_every_tab_opens_for_every_kind_of_database(
     console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:

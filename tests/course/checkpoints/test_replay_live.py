@@ -24,7 +24,7 @@ from support.live.region import start_local_region
 PLACES = find_places()
 LESSONS = {number: load_lesson(PLACES.checks_path(number)) for number in PLACES.lesson_numbers()}
 EXERCISES = [
-    pytest.param(name, marks=pytest.mark.slow(ci=name == "12.3"))
+    pytest.param(name, marks=pytest.mark.extended if name == "12.3" else pytest.mark.slow)
     for lesson in LESSONS.values()
     for name, exercise in lesson.exercises.items()
     if exercise.needs is not None

@@ -58,7 +58,6 @@ def test_aws_error_shows_code_message_and_failing_line() -> None:
     assert len(lines) == 3
 
 
-@pytest.mark.slow(ci=True)
 def test_failed_shell_cell_shows_its_own_error_without_traceback() -> None:
     _, failed, python, other = run_cells(
         "from aurora_lab.course.display.error_advice import shorten_script_tracebacks\nshorten_script_tracebacks()",
@@ -73,7 +72,6 @@ def test_failed_shell_cell_shows_its_own_error_without_traceback() -> None:
     assert "Traceback" in other
 
 
-@pytest.mark.slow(ci=True)
 def test_psycopg_and_parameter_errors_show_no_library_frames() -> None:
     database, parameter, python_error = run_cells(
         "psycopg.connect('host=127.0.0.1 port=1 connect_timeout=2')",

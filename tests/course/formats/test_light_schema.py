@@ -9,7 +9,7 @@ import pytest
 
 from support.commands import run_command
 
-pytestmark = pytest.mark.slow(ci=True)
+pytestmark = pytest.mark.extended
 
 
 @pytest.mark.parametrize(

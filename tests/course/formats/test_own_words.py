@@ -90,7 +90,7 @@ def test_variant_checks_load_with_same_exercises(lesson: str, tmp_path: Path) ->
     )
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_handout_with_roster_writes_variant_per_learner(tmp_path: Path) -> None:
     roster = tmp_path / "roster.csv"
     roster.write_text("Student,ID\n    Points Possible,\nAnn Smith,4711\nBen Okafor,4712\n")

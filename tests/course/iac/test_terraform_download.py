@@ -46,6 +46,7 @@ def store(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Path:
     return tmp_path / "cache/packages"
 
 
+@pytest.mark.extended
 def test_download_is_announced_and_happens_once(capsys: pytest.CaptureFixture[str]) -> None:
     (folder,) = ensure_packages([PROVIDER])
     announcement = capsys.readouterr().out.splitlines()[0]
@@ -55,6 +56,7 @@ def test_download_is_announced_and_happens_once(capsys: pytest.CaptureFixture[st
     assert capsys.readouterr().out == ""
 
 
+@pytest.mark.extended
 def test_archive_with_another_hash_is_not_installed(store: Path) -> None:
     with pytest.raises(RuntimeUnavailableError, match=r"provider-1\.conda is damaged"):
         ensure_packages([replace(PROVIDER, sha256="0" * 64)])

@@ -13,7 +13,7 @@ from aurora_lab.course.display.error_advice import INTERRUPTED
 from aurora_lab.emulator.runtime.processes import is_alive
 from support.waiting import eventually
 
-pytestmark = pytest.mark.slow(on_edit=True, covers="aurora_lab/course/kernel/")
+pytestmark = pytest.mark.slow
 
 SET_UP = """
 from aurora_lab.course.kernel import bash_magic, ipython_setup

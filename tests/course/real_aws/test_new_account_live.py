@@ -25,7 +25,7 @@ from support.course.aws_environment import fake_gethostbyname, patch_plain_shell
 from support.course.lesson_sources import load_source, real_aws_lessons
 from support.live.region import start_local_region
 
-pytestmark = pytest.mark.slow(covers="solutions/")
+pytestmark = pytest.mark.slow
 
 TEARDOWN = f"aurora-lab aws teardown 05 --profile {PROFILE}"
 

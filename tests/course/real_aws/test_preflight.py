@@ -190,6 +190,7 @@ def test_denied_describe_vpcs_is_only_a_warning(account: FakeAccount) -> None:
     assert any(re.match("Not checked: .*default VPC.*DescribeVpcs", line) for line in account.printed)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("action", required_actions("14"))
 def test_each_missing_permission_stops_cell(action: str, account: FakeAccount) -> None:
     account.denied = {action}

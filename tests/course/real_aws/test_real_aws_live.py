@@ -29,7 +29,7 @@ from support.course.aws_environment import fake_gethostbyname
 from support.course.lesson_sources import load_source, real_aws_lessons
 from support.live.region import LocalRegion, eventually, start_local_region, unique_name
 
-pytestmark = [pytest.mark.slow(ci=True), pytest.mark.usefixtures("no_network")]
+pytestmark = [pytest.mark.extended, pytest.mark.usefixtures("no_network")]
 
 PLACES = find_places()
 LESSONS = real_aws_lessons()

@@ -25,7 +25,7 @@ def shop(embedded_region: LocalRegion, monkeypatch: pytest.MonkeyPatch) -> LabCl
     return LabCluster(embedded_region.create_cluster(instances=0), embedded_region.info.region, lambda: 0.1)
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_lab_cluster_adds_instances_queries_across_failover_and_deletes(shop: LabCluster) -> None:
     first, second = f"{shop.name}-1", f"{shop.name}-2"
     assert shop.writer() == "nobody"

@@ -13,7 +13,7 @@ from aurora_lab.testing.cluster import Login
 from aurora_lab.testing.temporary_region import require_region_info
 from support.live.region import MASTER_USERNAME, PASSWORD, start_local_region
 
-pytestmark = pytest.mark.slow(covers="aurora_lab/testing/drill/")
+pytestmark = pytest.mark.slow
 
 PROGRAM = """
 import time

@@ -98,7 +98,7 @@ def test_wait_until_available_retries_while_writer_is_unreachable(
     assert remaining == []
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_lose_commit_ack_fails_commit_for_client_but_stores_row(
     toll: LabCluster, failover: FailoverScenario
 ) -> None:

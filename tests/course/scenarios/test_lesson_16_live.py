@@ -199,7 +199,6 @@ def test_ddl_behind_report_stalls_tills_unless_it_has_lock_timeout(
     assert query_value(pizza, "select max(seconds) from queues") > 2.5
 
 
-@pytest.mark.slow(ci=True)
 def test_tear_down_stops_programs_even_after_cluster_was_deleted(
     pizza: LabCluster, scenario: PizzeriaScenario
 ) -> None:

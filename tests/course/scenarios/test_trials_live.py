@@ -151,7 +151,6 @@ def test_solution_survives_200_connection_cuts(
     assert "\r200 of 200 trials passed.\n" in capsys.readouterr().out
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("short_call_timeout")
 @pytest.mark.parametrize(
     ("run_trials", "answer", "seed", "message"),

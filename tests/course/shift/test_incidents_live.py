@@ -109,7 +109,6 @@ def test_sales_resume_after_unfixed_incident_ends(shop: Shop) -> None:
         eventually(shop.is_selling, "all sellers are making sales again", TIMEOUT_SECONDS)
 
 
-@pytest.mark.slow(ci=True)
 def test_killed_session_and_blocking_index_build_are_collateral_damage(shop: Shop) -> None:
     now = [time.monotonic()]
     noticed = "every seller has made a sale since the previous incident ended"
@@ -131,7 +130,6 @@ def test_killed_session_and_blocking_index_build_are_collateral_damage(shop: Sho
     assert collateral_damage.find_collateral_damage(before, shop, "till", shop.instance_classes()) == []
 
 
-@pytest.mark.slow(ci=True)
 def test_shift_scores_fixed_and_ignored_incidents_and_saves_record(shop: Shop) -> None:
     output: list[str] = []
 
@@ -158,7 +156,6 @@ def test_shift_scores_fixed_and_ignored_incidents_and_saves_record(shop: Shop) -
     assert require_last_shift(shop.cluster.home) == record
 
 
-@pytest.mark.slow(ci=True)
 def test_shift_record_of_earlier_release_is_read_from_database(shop: Shop) -> None:
     old = {
         "seed": 7,
@@ -177,7 +174,6 @@ def test_shift_record_of_earlier_release_is_read_from_database(shop: Shop) -> No
     assert "Income: **$4 of $5**" in render_shift_report(require_last_shift(shop.cluster.home))
 
 
-@pytest.mark.slow(ci=True)
 def test_recreate_cluster_refuses_cluster_without_shift_tag(shop: Shop) -> None:
     rds = shop.cluster.rds
     arn = rds.describe_db_clusters(DBClusterIdentifier=CLUSTER)["DBClusters"][0]["DBClusterArn"]

@@ -105,7 +105,7 @@ def test_ledger_records_clock_scale_zero_while_region_is_stopped(region: LocalRe
     assert current_bill(region, name).metered.scales == (SCALE,)
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_bill_command_prints_cluster_bill_as_text_and_json(
     region: LocalRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:

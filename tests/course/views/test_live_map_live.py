@@ -19,7 +19,7 @@ from support.live.region import LocalRegion, start_local_region
 TIMEOUT_SECONDS = 60.0
 WIDGET_VIEW = "application/vnd.jupyter.widget-view+json"
 
-pytestmark = [pytest.mark.slow(ci=True), pytest.mark.timeout(240)]
+pytestmark = [pytest.mark.extended, pytest.mark.timeout(240)]
 
 
 @pytest.fixture(scope="module")

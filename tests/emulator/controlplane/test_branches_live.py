@@ -45,7 +45,7 @@ def find_branch_with_status(
     return dict(branch) if branch["Status"] == status else None
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow
 def test_branch_is_writable_copy_and_is_deleted_after_ttl(region: LocalRegion, source_cluster: str) -> None:
     branch = create_branch(
         region, source_cluster, "Fix-42", TtlSeconds=2 * HOUR_SECONDS, Tags=[{"Key": "pr", "Value": "42"}]

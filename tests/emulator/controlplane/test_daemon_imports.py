@@ -58,7 +58,7 @@ def count_expressions(file: str) -> int:
     return sum(isinstance(node, ast.expr) and not isinstance(node, ast.Tuple) for node in nodes)
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_startup_defers_heavy_imports_and_stays_within_code_limit(server_folder: Path) -> None:
     home = Home(server_folder / "home")
     modules_at_startup(home)  # the first start may have to create a template

@@ -62,7 +62,7 @@ class Workload:
             pass  # The region was killed. Only the steps acknowledged so far are checked.
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_region_killed_at_random_moments_keeps_acknowledged_resources() -> None:
     rng = seeded_random()
     with start_local_region() as region:
@@ -116,7 +116,7 @@ def delete_cluster_if_exists(region: LocalRegion, name: str) -> None:
     )
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_restarted_region_adopts_running_servers() -> None:
     with start_local_region() as region:
         name = region.create_cluster(instances=2)

@@ -10,7 +10,7 @@ from support.api.recorded import Case, Replay, read_cases
 from support.live.cluster import ClusterFactory
 from support.live.region import LocalRegion, start_local_region
 
-pytestmark = pytest.mark.slow(covers="aurora_lab/emulator/controlplane/data_api")
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(scope="module")

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import psycopg
+import pytest
 
 from aurora_lab.emulator.dataplane.global_plane import GlobalPlane
 from support.live.cluster import DataPlaneCluster, wait_until
 
 
+@pytest.mark.extended
 def test_blocked_commit_waits_and_completes_when_unblocked(cluster: DataPlaneCluster) -> None:
     cluster.start()
     plane = GlobalPlane(cluster.runtime, cluster.folder, cluster.template, *cluster.tls, cluster.password)

@@ -37,7 +37,7 @@ def test_link_or_copy_copies_file_when_link_fails(
     assert sorted(tmp_path.iterdir()) == [source, target]
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_failover_node_rebuild_and_restore_work_without_hard_links(
     cluster: DataPlaneCluster,
     embedded_cluster_factory: ClusterFactory,

@@ -11,7 +11,7 @@ from aurora_lab.emulator.dataplane.types import NotReachableError
 from aurora_lab.emulator.runtime.processes import read_command_line
 from support.live.cluster import DataPlaneCluster, on_each_runtime, wait_until
 
-pytestmark = pytest.mark.slow(ci=True)
+pytestmark = pytest.mark.extended
 
 
 @on_each_runtime

@@ -9,7 +9,7 @@ import pytest
 from aurora_lab.emulator.dataplane.layout import volume_major_version
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_volume_major_version_ignores_torn_pg_version_files(tmp_path: Path) -> None:
     """A power cut can tear the file. The version in the cluster's document is used then."""
     for name, text in (("db-1", ""), ("db-2", "\0\0\0"), ("db-3", "1"), ("db-4", "18\n")):

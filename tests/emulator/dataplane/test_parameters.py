@@ -125,7 +125,6 @@ def test_invalid_value_is_rejected_and_no_parameter_changes(
     assert show(shared_cluster, shared_cluster.one, "random_page_cost") == "4"
 
 
-@pytest.mark.slow(ci=True)
 def test_instance_starts_without_parameters_that_prevent_startup(cluster: DataPlaneCluster) -> None:
     cluster.start()
     good = {"random_page_cost": "2"}

@@ -11,7 +11,7 @@ from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError
 from aurora_lab.emulator.runtime.base import ServerStartError
 from support.live.cluster import DATABASE, MASTER, DataPlaneCluster, on_each_runtime, shared_on_each_runtime
 
-pytestmark = pytest.mark.slow(ci=True)
+pytestmark = pytest.mark.extended
 
 
 @shared_on_each_runtime

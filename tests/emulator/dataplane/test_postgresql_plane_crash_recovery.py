@@ -107,7 +107,7 @@ def caller(cluster: DataPlaneCluster) -> Iterator[KillableCaller]:
         yield killable_caller
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 @on_each_runtime
 def test_every_operation_can_be_retried_after_caller_is_killed(
     cluster: DataPlaneCluster, caller: KillableCaller
@@ -120,7 +120,7 @@ def test_every_operation_can_be_retried_after_caller_is_killed(
     print(f"{lifecycle.interrupted_calls} calls interrupted in {monotonic() - started_at:.1f} s")
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 @on_each_runtime
 def test_new_plane_recovers_servers_left_frozen_by_killed_caller(cluster: DataPlaneCluster) -> None:
     # To kill a server, the caller first freezes its processes. The caller may die before it sends the next signal.

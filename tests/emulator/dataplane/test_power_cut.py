@@ -34,7 +34,7 @@ def lose_power(cluster: DataPlaneCluster, seed: int) -> None:
     cluster.plane = cluster.new_plane()
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 @pytest.mark.parametrize("seed", SEEDS)
 def test_power_cut_under_load_loses_no_commit_and_corrupts_no_page(
     cluster: DataPlaneCluster, seed: int
@@ -117,7 +117,7 @@ def test_killed_writer_keeps_its_data_dir_without_power_cut(cluster: DataPlaneCl
     assert cluster.plane.layout.data_dir(cluster.one.name).stat().st_ino == inode
 
 
-@pytest.mark.essential
+@pytest.mark.extended
 def test_recovery_resumes_after_region_is_killed_at_each_step(
     cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -140,7 +140,7 @@ def test_recovery_resumes_after_region_is_killed_at_each_step(
     )
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_rds_instance_flushes_new_data_dirs_and_runs_with_fsync(
     cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -204,7 +204,6 @@ def test_statement_timeout_before_commit_still_rolls_back(shared_cluster: DataPl
         assert connection.execute("SELECT to_regclass('never')").fetchone() == (None,)
 
 
-@pytest.mark.slow(ci=True)
 def test_bulk_write_is_throttled_while_storage_nodes_lag(cluster: DataPlaneCluster) -> None:
     """Unthrottled, the statement would write 600 MB of WAL, of which the writer keeps only 64 MB."""
     start_with_table(cluster)

@@ -91,7 +91,7 @@ def test_wal_archiving_includes_wal_written_during_base_backup(
     assert instance.restore(moments[0]) == [1, 2, 3, 4, 5]
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 @pytest.mark.parametrize("method", ["stop", "kill"])
 def test_stopped_or_killed_source_is_restored_with_its_last_commits(
     instance: BackedUpInstance, method: str

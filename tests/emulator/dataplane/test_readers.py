@@ -26,7 +26,6 @@ def wait_for_replay(cluster: DataPlaneCluster, *readers: object) -> None:
         )
 
 
-@pytest.mark.slow(ci=True)
 @on_each_runtime
 def test_readers_stream_writer_rows_and_reject_writes(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=2)
@@ -43,7 +42,6 @@ def test_readers_stream_writer_rows_and_reject_writes(cluster: DataPlaneCluster)
         assert dict(streaming.fetchall()) == dict.fromkeys(names, "streaming")
 
 
-@pytest.mark.slow(ci=True)
 def test_start_reader_on_running_reader_keeps_its_sessions(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=1)
     with cluster.connect(cluster.two) as open_connection:
@@ -83,7 +81,6 @@ def test_reader_starts_streaming_when_writer_wal_ends_inside_record(
     assert "does not stream" not in caplog.text
 
 
-@pytest.mark.slow(ci=True)
 def test_killed_reader_restarts_on_same_data_dir_and_catches_up(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=1)
     inode = cluster.plane.layout.data_dir(cluster.two.name).stat().st_ino
@@ -141,7 +138,6 @@ def test_start_reader_discards_incomplete_copy(cluster: DataPlaneCluster) -> Non
     assert not incomplete.exists()
 
 
-@pytest.mark.slow(ci=True)
 def test_reader_sessions_survive_writer_restart_and_crash(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=1)
     with cluster.connect(cluster.two) as reader_session:
@@ -198,7 +194,6 @@ def test_replication_login_with_wrong_password_is_rejected(cluster: DataPlaneClu
         )
 
 
-@pytest.mark.slow(ci=True)
 def test_replica_lag_setting_delays_commits_on_readers_but_not_promotion(
     cluster: DataPlaneCluster,
 ) -> None:

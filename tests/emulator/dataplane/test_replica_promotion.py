@@ -58,7 +58,6 @@ def test_replica_promotion_of_lagging_reader_loses_no_commit(cluster: DataPlaneC
     wait_until(lambda: cluster.query_value(cluster.three, count_sql) == 52, "the other reader has all rows")
 
 
-@pytest.mark.slow(ci=True)
 @on_each_runtime
 def test_planned_failover_and_failback_rewind_old_writer_and_keep_reader_session(
     cluster: DataPlaneCluster,
@@ -91,7 +90,6 @@ def test_planned_failover_and_failback_rewind_old_writer_and_keep_reader_session
     )
 
 
-@pytest.mark.slow(ci=True)
 def test_readers_stop_streaming_during_promotion_until_repointed(
     cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -118,7 +116,6 @@ def test_readers_stop_streaming_during_promotion_until_repointed(
         )
 
 
-@pytest.mark.slow(ci=True)
 def test_readers_stream_from_old_writer_again_after_failed_promotion(
     cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -132,7 +129,6 @@ def test_readers_stream_from_old_writer_again_after_failed_promotion(
     )
 
 
-@pytest.mark.slow(ci=True)
 @on_each_runtime
 def test_replica_promotion_fences_frozen_writer(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=1)
@@ -212,7 +208,6 @@ def test_planned_failover_does_not_wait_for_frozen_writer(cluster: DataPlaneClus
     commit_rows(cluster, cluster.two, 1)
 
 
-@pytest.mark.slow(ci=True)
 @on_each_runtime
 def test_old_writer_is_rewound_and_rejoins_as_read_only_reader(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=1)
@@ -246,7 +241,6 @@ def test_old_writer_is_copied_from_new_writer_when_rewind_fails(cluster: DataPla
     assert cluster.query_value(cluster.one, "SELECT count(*) FROM acknowledged") == 10
 
 
-@pytest.mark.slow(ci=True)
 def test_replica_promotion_of_reader_that_missed_a_timeline_loses_no_commit(
     cluster: DataPlaneCluster,
 ) -> None:
@@ -290,7 +284,6 @@ def test_replica_promotion_is_idempotent(cluster: DataPlaneCluster) -> None:
         assert reader_session.execute("SELECT pg_is_in_recovery()").fetchone() == (True,)
 
 
-@pytest.mark.slow(ci=True)
 def test_replica_promotion_of_killed_reader_loses_no_commit(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=1)
     cluster.plane.kill(cluster.two.resource_id)
@@ -300,7 +293,6 @@ def test_replica_promotion_of_killed_reader_loses_no_commit(cluster: DataPlaneCl
     assert cluster.query_value(cluster.two, "SELECT count(*) FROM acknowledged") == 20
 
 
-@pytest.mark.slow(ci=True)
 def test_second_target_is_promoted_after_first_was_interrupted_before_catch_up(
     cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -360,7 +352,6 @@ def test_old_writer_can_restart_after_interrupted_promotion(
     assert cluster.query_value(cluster.two, "SELECT pg_is_in_recovery()")
 
 
-@pytest.mark.slow(ci=True)
 def test_start_writer_on_target_completes_interrupted_promotion(
     cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:

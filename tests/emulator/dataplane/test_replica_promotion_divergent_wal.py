@@ -58,7 +58,7 @@ def recover_all_nodes(cluster: DataPlaneCluster) -> None:
     wait_until(in_sync, "all storage nodes are in sync")
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 @pytest.mark.parametrize("segments", [0, 1])
 def test_reader_ahead_of_storage_nodes_is_promoted_with_all_its_rows(
     cluster: DataPlaneCluster, segments: int

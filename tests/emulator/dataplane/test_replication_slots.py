@@ -18,7 +18,7 @@ from support.live.cluster_actions import (
     start_with_table,
 )
 
-pytestmark = pytest.mark.slow(covers="aurora_lab/emulator/dataplane/replica_promotion.py")
+pytestmark = pytest.mark.slow
 
 COUNT_SQL = "SELECT count(*) FROM acknowledged"
 READ_SQL = (
@@ -47,7 +47,7 @@ def source(cluster):
     return cluster
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 @on_each_runtime
 def test_consumer_ahead_of_the_storage_nodes_skips_no_later_commit(source):
     cut_off_reader(source, source.two)

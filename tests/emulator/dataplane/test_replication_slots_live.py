@@ -15,7 +15,7 @@ from support.live.rds_instances import (
 )
 from support.live.region import eventually, unique_name
 
-pytestmark = pytest.mark.slow(covers="aurora_lab/emulator/dataplane/replication_slots.py")
+pytestmark = pytest.mark.slow
 
 CREATE_SLOT_SQL = "SELECT pg_create_logical_replication_slot('feed', 'test_decoding')"
 READ_SQL = (
@@ -32,7 +32,7 @@ def insert(region, host, number):
     region.query_with_retry(host, f"INSERT INTO orders (n) VALUES ({number}) RETURNING n")
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_cluster_keeps_a_slot_through_failovers_until_it_is_dropped(region):
     name = region.create_cluster(3)
     host = region.describe_cluster(name)["Endpoint"]

@@ -45,7 +45,6 @@ def waiting_commit(cluster: DataPlaneCluster, writer: InstanceSpec) -> Iterator[
     thread.join(20)
 
 
-@pytest.mark.slow(ci=True)
 @on_each_runtime
 @pytest.mark.parametrize("kind", ["kill", "pause"])
 def test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails(
@@ -73,7 +72,6 @@ def test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails(
     assert cluster.query_value(cluster.one, COUNT_SQL) == 2
 
 
-@pytest.mark.slow(ci=True)
 def test_reader_shows_row_whose_quorum_commit_still_waits(cluster: DataPlaneCluster) -> None:
     # This differs from Aurora, where a reader stays below the volume durable LSN, or VDL (FACTS 2.38). Lesson 04
     # mentions the difference.
@@ -89,7 +87,6 @@ def test_reader_shows_row_whose_quorum_commit_still_waits(cluster: DataPlaneClus
 
 
 @on_each_runtime
-@pytest.mark.essential
 def test_failover_recovers_all_commits_from_three_storage_nodes_alone(cluster: DataPlaneCluster) -> None:
     start_with_table(cluster, readers=1)
     cluster.plane.kill(cluster.two.resource_id)
@@ -112,7 +109,6 @@ def test_failover_recovers_all_commits_from_three_storage_nodes_alone(cluster: D
     )
 
 
-@pytest.mark.slow(ci=True)
 def test_promotion_and_writer_start_fail_without_read_quorum(cluster: DataPlaneCluster) -> None:
     start_with_table(cluster, readers=1)
     cluster.query(cluster.one, INSERT_SQL)
@@ -132,7 +128,6 @@ def test_promotion_and_writer_start_fail_without_read_quorum(cluster: DataPlaneC
     assert cluster.query_value(cluster.two, COUNT_SQL) == 1
 
 
-@pytest.mark.slow(ci=True)
 def test_destroyed_node_does_not_count_for_read_quorum_until_rebuilt(cluster: DataPlaneCluster) -> None:
     start_with_table(cluster)
     cluster.query(cluster.one, INSERT_SQL)
@@ -205,7 +200,6 @@ def test_unacknowledged_wal_is_truncated_before_node_rejoins(cluster: DataPlaneC
     assert cluster.query_value(cluster.two, COUNT_SQL) == 3, "the node counts for the quorum again"
 
 
-@pytest.mark.slow(ci=True)
 def test_node_paused_during_failover_streams_from_new_writer(cluster: DataPlaneCluster) -> None:
     start_with_table(cluster, readers=1)
     fail_storage_nodes(cluster, "pause", *FIRST_AZ)
@@ -295,7 +289,6 @@ def test_volume_lsns_advance_with_quorum_while_failed_nodes_lag(cluster: DataPla
     assert later.vdl > status.vdl
 
 
-@pytest.mark.slow(ci=True)
 def test_sql_functions_report_node_states_quorums_and_lsns(cluster: DataPlaneCluster) -> None:
     start_with_table(cluster, readers=1)
     assert cluster.query_value(cluster.one, "SELECT count(*) FROM aurora_lab_volume_status()") == 0, (
@@ -329,7 +322,6 @@ def test_sql_functions_report_node_states_quorums_and_lsns(cluster: DataPlaneClu
     assert not [name for (name,) in builtins if name.startswith("aurora_lab_")]
 
 
-@pytest.mark.slow(ci=True)
 def test_vdl_covers_every_acknowledged_commit_under_concurrent_writes(cluster: DataPlaneCluster) -> None:
     """This is why a client sees its own commit on a reader that has reached the VDL (volume durable LSN)."""
     start_with_table(cluster)

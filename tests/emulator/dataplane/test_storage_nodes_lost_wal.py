@@ -46,7 +46,7 @@ def assert_healthy(cluster: DataPlaneCluster) -> None:
     assert not cluster.plane.backup.archive.has_gap()
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_nodes_are_rebuilt_when_wal_they_need_is_gone(
     cluster: DataPlaneCluster, embedded_cluster_factory: ClusterFactory, export_folder: Path
 ) -> None:
@@ -68,7 +68,7 @@ def test_nodes_are_rebuilt_when_wal_they_need_is_gone(
         assert other.query_value(other.one, "SELECT count(*) FROM late") == 3 * ROWS + 1
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_failed_upgrade_keeps_wal_that_lagging_nodes_need(
     cluster: DataPlaneCluster, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -86,7 +86,7 @@ def test_failed_upgrade_keeps_wal_that_lagging_nodes_need(
     assert not [record for record in caplog.records if "was rebuilt from the WAL" in record.message]
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_base_backup_with_other_system_identifier_counts_as_gap_and_is_replaced(
     cluster: DataPlaneCluster,
 ) -> None:
@@ -109,6 +109,7 @@ def test_base_backup_with_other_system_identifier_counts_as_gap_and_is_replaced(
     shutil.rmtree(other)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("version", OFFERED_VERSIONS)
 def test_unrecoverable_error_texts_occur_in_postgresql_binaries(version: str) -> None:
     binaries = ensure_binaries(version)

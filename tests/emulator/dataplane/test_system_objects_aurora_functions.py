@@ -56,7 +56,7 @@ TOPOLOGY_SQL = (
 )
 """The query with which AWS's drivers find the writer and the readers."""
 
-pytestmark = pytest.mark.slow(ci=True)
+pytestmark = pytest.mark.extended
 
 
 def replica_status(

@@ -43,7 +43,7 @@ def index_filenodes(cluster: DataPlaneCluster) -> dict[str, int]:
     }
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow
 def test_changed_icu_version_rebuilds_only_icu_indexes_once(cluster: DataPlaneCluster) -> None:
     cluster.start()
     cluster.query(cluster.one, 'CREATE TABLE person (id int, name text COLLATE "de-x-icu" PRIMARY KEY)')

@@ -11,22 +11,13 @@ from aurora_lab.emulator.runtime.versions import POSTGRES_SOURCES
 from support.live.region import eventually, start_local_region
 
 NEWEST = {version.partition(".")[0]: version for version in sorted(POSTGRES_SOURCES, key=float)}
-CONTROL_FILE = "aurora_lab/emulator/dataplane/control_file.py"
 STATISTICS = """SELECT to_jsonb(t) || to_jsonb(io)
     FROM pg_stat_user_tables t JOIN pg_statio_user_tables io USING (relid) WHERE t.relname = 'item'"""
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize(
-    "major",
-    [
-        pytest.param(
-            major,
-            marks=pytest.mark.slow(covers=CONTROL_FILE),
-        )
-        for major in NEWEST
-    ],
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("major", NEWEST)
 def test_rows_and_statistics_are_the_same_after_a_rollback(major):
     with start_local_region() as region:
         name = region.create_cluster(2, EngineVersion=NEWEST[major])

@@ -13,7 +13,7 @@ from aurora_lab.emulator.runtime.versions import ensure_binaries
 from support.live.cluster import DataPlaneCluster, wait_until
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_upgrade_fails_and_keeps_data_when_old_server_hangs(cluster: DataPlaneCluster) -> None:
     cluster.start()
     cluster.query(cluster.one, "CREATE TABLE kept AS SELECT generate_series(1, 100) AS n")

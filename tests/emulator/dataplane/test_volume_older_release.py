@@ -56,7 +56,6 @@ def test_old_volume_without_instances_starts_writer_and_reader(old_cluster: Data
     assert cluster.query_value(cluster.two, "SELECT pg_is_in_recovery()")
 
 
-@pytest.mark.slow(ci=True)
 def test_half_bootstrapped_old_volume_starts_after_bootstrap_record_is_reset(
     old_cluster: DataPlaneCluster,
 ) -> None:
@@ -74,7 +73,6 @@ def test_half_bootstrapped_old_volume_starts_after_bootstrap_record_is_reset(
     cluster.plane.start_reader(cluster.two, cluster.one)
 
 
-@pytest.mark.slow(ci=True)
 def test_old_snapshot_taken_before_first_instance_can_be_restored(old_cluster: DataPlaneCluster) -> None:
     old_cluster.plane.create_volume(MASTER, DATABASE)
     image = old_cluster.folder.with_name(f"{old_cluster.folder.name}-image")
@@ -115,7 +113,6 @@ def install_outdated_functions(cluster: DataPlaneCluster, *databases: str) -> No
             )
 
 
-@pytest.mark.slow(ci=True)
 def test_writer_start_updates_aurora_functions_in_every_database(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=1)
     functions = cluster.query(cluster.one, FUNCTIONS_SQL)
@@ -177,7 +174,6 @@ def test_data_dir_of_other_major_version_fails_with_required_version(cluster: Da
     assert cluster.query_value(cluster.one, "SELECT 1") == 1
 
 
-@pytest.mark.slow(ci=True)
 def test_cluster_with_world_readable_files_starts_and_protects_tls_key(cluster: DataPlaneCluster) -> None:
     """Some drives and archives don't preserve file permissions."""
     cluster.start(readers=1)

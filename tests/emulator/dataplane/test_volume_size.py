@@ -12,7 +12,7 @@ import pytest
 from aurora_lab.emulator.dataplane.volume_size import PAGE_BYTES, PageCounter, fingerprint_volume
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_clone_counts_only_pages_changed_since_fork_lsn(tmp_path: Path) -> None:
     def pages(*lsns: int) -> bytes:
         return b"".join(struct.pack("=II", 0, position).ljust(PAGE_BYTES, b"x") for position in lsns)

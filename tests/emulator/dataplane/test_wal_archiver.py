@@ -60,7 +60,6 @@ def restore_and_verify(
         return rows
 
 
-@pytest.mark.slow(ci=True)
 def test_restore_succeeds_when_shutdown_checkpoint_spans_two_segments(
     cluster: DataPlaneCluster,
     embedded_cluster_factory: ClusterFactory,
@@ -117,7 +116,6 @@ def test_point_in_time_restore_has_rows_committed_until_target_time(
     assert restore_and_verify(embedded_cluster_factory, cluster, export_folder / "now", time.time()) == [3]
 
 
-@pytest.mark.slow(ci=True)
 def test_wal_archiving_continues_across_failover(
     cluster: DataPlaneCluster, embedded_cluster_factory: ClusterFactory, export_folder: Path
 ) -> None:
@@ -228,7 +226,6 @@ def test_storage_nodes_retain_segments_until_wal_archiving_has_copied_them(
     assert set(archive.segment_names()) >= finished
 
 
-@pytest.mark.slow(ci=True)
 def test_restore_from_corrupt_wal_fails_and_leaves_no_volume(
     cluster: DataPlaneCluster, embedded_cluster_factory: ClusterFactory, export_folder: Path
 ) -> None:
@@ -340,7 +337,6 @@ def test_large_volume_rolls_its_single_base_backup_forward(
     )
 
 
-@pytest.mark.slow(ci=True)
 def test_large_base_backup_before_wal_gap_is_deleted_before_new_one_is_taken(
     cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -363,7 +359,6 @@ def test_large_base_backup_before_wal_gap_is_deleted_before_new_one_is_taken(
     assert not archive.has_gap()
 
 
-@pytest.mark.slow(ci=True)
 def test_large_rds_instance_defers_new_base_backup_until_bulk_load_ends(
     cluster: DataPlaneCluster,
     embedded_cluster_factory: ClusterFactory,
@@ -411,7 +406,7 @@ def test_large_rds_instance_defers_new_base_backup_until_bulk_load_ends(
     assert restored_rows(embedded_cluster_factory, cluster, export_folder) == [*[1] * 12, 2]
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow
 @pytest.mark.parametrize("has_reflinks", [False, True])
 def test_idle_volume_gets_new_base_backup_so_restore_replays_little_wal(
     cluster: DataPlaneCluster,

@@ -24,7 +24,7 @@ def test_endpoint_names_have_aurora_format() -> None:
     assert names.instance_endpoint("mydbinstance", *DNS_ID_AND_REGION) == f"mydbinstance.{domain}"
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 @settings(deadline=None)
 @given(
     st.sampled_from(EndpointKind),

@@ -26,6 +26,7 @@ def folder() -> Iterator[Path]:
     shutil.rmtree(path)
 
 
+@pytest.mark.extended
 @pytest.mark.root
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="conda-forge has nss_wrapper for x86-64 alone")
 def test_initdb_succeeds_for_uid_without_passwd_entry(folder: Path) -> None:

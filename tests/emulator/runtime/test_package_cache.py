@@ -50,7 +50,7 @@ def extension_names(tree: Path) -> set[str]:
     return {control.stem for control in tree.rglob("extension/*.control")}
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 @pytest.mark.skipif(package_cache.POSTGRES_SOURCES["17.11"][0] == (), reason="a Mac has no glibc")
 def test_downloaded_postgres_needs_at_most_glibc_2_17() -> None:
     tree = package_cache.ensure_postgres("17.10")
@@ -67,7 +67,7 @@ def test_bin_folder_has_postgres_tools_but_no_tools_of_dependencies() -> None:
     assert not {"openssl", "clear", "xmllint", "zstd"} & programs
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_copied_installation_finds_its_share_folder_and_time_zones(tmp_path: Path) -> None:
     tree = package_cache.ensure_postgres("17.10")
     shutil.copytree(tree, tmp_path / "copy", symlinks=True)
@@ -101,6 +101,7 @@ def test_unreachable_conda_forge_falls_back_to_pypi(
     assert [name for name in cached_folders(empty_cache) if not name.endswith(".download")] == [tree.name]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("command", "reason"),
     [
@@ -261,7 +262,7 @@ def test_installer_that_created_virtualenv_is_preferred_if_available(
     assert installer._installer_command()[:-1][-1] == {"uv": "uv", "pip": "-m"}[expected]
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow
 def test_pip_download_ignores_pip_user_settings_and_requires_python(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:

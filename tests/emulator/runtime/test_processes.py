@@ -85,6 +85,7 @@ def unrelated_pid() -> Iterator[int]:
         process.kill()
 
 
+@pytest.mark.extended
 def test_server_starts_despite_stale_pid_file_with_reused_pid(
     embedded_runtime: Runtime, server_folder: Path, template_data_dir: Path, unrelated_pid: int
 ) -> None:

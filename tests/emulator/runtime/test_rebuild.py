@@ -19,9 +19,6 @@ from support.fakes.script import patch_everywhere, patch_imports
 
 ABSOLUTE_PATH = re.compile(rb"(?<=\0)(?!/proc/self/)(?:-I)?(?:/[\w.+-]{2,}){2,}")
 SOURCE_FILE = re.compile(rb"[\w./+-]*/[\w.+-]+\.[cho](?=\0)")
-SOURCES_AND_LIBRARIES = tuple(
-    f"aurora_lab/emulator/runtime/{folder}/" for folder in ("mysql", "rdsutils", "relay", "shims")
-)
 
 
 def test_all_libraries_are_checked_in() -> None:
@@ -46,7 +43,7 @@ def test_check_option_fails_on_one_changed_byte_and_writes_nothing(monkeypatch: 
     assert first.read_bytes() == stored[first]
 
 
-@pytest.mark.slow(covers=SOURCES_AND_LIBRARIES)
+@pytest.mark.slow
 @pytest.mark.timeout(900)
 def test_libraries_match_their_sources_byte_for_byte() -> None:
     result = CliRunner().invoke(rebuild.main, ["--check"])

@@ -26,6 +26,7 @@ sys.stdin.readline()
 """
 
 
+@pytest.mark.extended
 @pytest.mark.skipif(sys.platform != "linux", reason="other systems use psutil")
 def test_cpu_and_memory_track_live_process_and_are_zero_after_exit() -> None:
     with subprocess.Popen([sys.executable, "-c", WORKLOAD_SCRIPT], stdin=-1, stdout=-1, text=True) as program:

@@ -100,6 +100,7 @@ def test_testcontainers_registry_prefix_is_not_applied_to_local_image(
     assert container.image == "sha256:0123abcd"
 
 
+@pytest.mark.extended
 def test_auto_selects_embedded_within_15_seconds_if_engine_hangs(
     engine_proxy: EngineProxy, tmp_path: Path
 ) -> None:
@@ -254,6 +255,7 @@ def test_start_cleanly_stops_server_of_other_runtime_on_same_data(
     other.close()
 
 
+@pytest.mark.extended
 @pytest.mark.root
 def test_copy_initdb_and_start_report_full_disk(server_factory: ServerFactory) -> None:
     with mount_small_disk(60) as disk:

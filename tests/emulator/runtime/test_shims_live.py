@@ -10,7 +10,7 @@ from support.live.rds_instances import create_rds_instance, instance_host
 from support.live.region import MASTER_USERNAME, PASSWORD, eventually
 
 pytestmark = [
-    pytest.mark.slow(covers="aurora_lab/emulator/runtime/shims/"),
+    pytest.mark.slow,
     pytest.mark.user,
     pytest.mark.skipif(not shims.compiled_libraries(), reason="there are no shims for this system"),
 ]

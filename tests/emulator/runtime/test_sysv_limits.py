@@ -51,7 +51,7 @@ def test_only_the_last_failure_in_a_log_counts(level):
 
 
 @pytest.mark.root
-@pytest.mark.slow(covers="aurora_lab/cli/region/doctor.py")
+@pytest.mark.slow
 def test_status_and_doctor_name_the_limit_and_the_instance_starts_once_there_is_room(server_folder):
     if run_command(["sh", "-c", "unshare --ipc sh -c 'echo 1 > /proc/sys/kernel/shmmni'"]).returncode:
         pytest.skip("this system doesn't allow a private IPC namespace with its own limits")

@@ -13,7 +13,7 @@ import pytest
 from aurora_lab.grader.sandbox.bridge import NetworkBridge
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_bridge_retries_a_failed_accept_and_closes_a_broken_listener(server_folder: Path) -> None:
     class Listener(socket.socket):
         accept = Mock(side_effect=[OSError(number, "") for number in (errno.EMFILE, errno.EINVAL)])

@@ -78,6 +78,7 @@ def test_valid_adjustment_changes_gradebook_points(
     assert ("Handed in late: Bo Lee." in output) == ("late," not in lines)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("line", "message"),
     [

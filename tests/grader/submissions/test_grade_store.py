@@ -189,6 +189,7 @@ def test_duplicate_attempt_stored_by_earlier_release_is_dropped(tmp_path: Path) 
     ] == [(4, 1)]
 
 
+@pytest.mark.extended
 def test_cache_lookup_in_large_class_computes_one_digest_per_file(tmp_path: Path) -> None:
     """A file is compared only with the files of the same learner."""
     grades = GradeStore(tmp_path)

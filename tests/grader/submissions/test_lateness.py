@@ -58,6 +58,7 @@ def test_platforms_time_is_parsed(text: str, expected: str | None) -> None:
     assert parse_timestamp(text) == (expected and datetime.fromisoformat(f"2026-{expected}").astimezone())
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("platform", ATTEMPTS)
 @pytest.mark.parametrize("order", [1, -1])
 def test_last_attempt_is_the_platforms_last_in_whichever_order_they_are_graded(

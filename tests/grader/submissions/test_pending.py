@@ -110,6 +110,7 @@ def test_feedback_agrees_with_an_adjusted_mark(graded: GradedClass, row: str, ca
     assert "✗" not in page
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("platform_type", PLATFORMS)
 def test_stray_files_cells_and_commas_change_no_mark_or_are_named(
     graded: GradedClass, platform_type: type[Platform]

@@ -86,7 +86,6 @@ class Term:
 
 
 @pytest.mark.parametrize("platform_type", PLATFORMS)
-@pytest.mark.essential
 def test_every_cell_is_right_after_each_run_of_a_term(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, platform_type: type[Platform]
 ) -> None:

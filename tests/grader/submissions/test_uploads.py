@@ -73,7 +73,7 @@ def test_download_without_any_roster_learner_is_rejected(tmp_path: Path) -> None
         read_upload_paths(tmp_path / "list.csv", ROSTER)
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_handout_command_with_like_option_writes_upload_zip(tmp_path: Path) -> None:
     (tmp_path / "worksheet.csv").write_text(WORKSHEET.rpartition('"Participant 4712"')[0])
     options = [

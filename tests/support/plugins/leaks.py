@@ -1,7 +1,7 @@
-"""Fails a test that leaves a thread, a process, a patched module or a changed environment behind.
+"""Fails a file of tests that leaves a thread, a process, a patched module or a changed environment behind.
 
-What a test starts may belong to a fixture that it shares with others, such as a server. It then has to be gone once
-that fixture has been torn down, and the error names the test that started it.
+Looking takes longer than most tests, so it happens once for each file. What a test starts may belong to a fixture that
+other files share, such as a server. It then has to be gone once that fixture has been torn down.
 """
 
 from __future__ import annotations
@@ -11,11 +11,10 @@ import os
 import sys
 import threading
 import time
-from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
+from collections.abc import Callable, Generator, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import cache, partial
-from types import ModuleType
+from functools import partial
 from typing import Any
 from uuid import uuid4
 
@@ -30,7 +29,7 @@ WATCHED_LIBRARIES = frozenset(
 SINGLETON_THREADS = {"postgis"}
 """One such thread serves all servers of a process, so it belongs to no test."""
 OWNER_VARIABLE = "PYTEST_OWNER"
-"""Differs for each test, and identifies its processes after they have detached from their parent."""
+"""Differs for each file, and identifies its processes after they have detached from their parent."""
 PER_TEST_VARIABLES = {OWNER_VARIABLE, "PYTEST_CURRENT_TEST"}
 MISSING = object()
 
@@ -63,10 +62,12 @@ class LeakDetector:
         self.environment: dict[str, str] = {}
         self.originals: dict[tuple[str, str], object] = {}
         self.leftovers: list[Leftover] = []
+        self.fixtures: set[pytest.FixtureDef] = set()
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_protocol(self) -> None:
-        self.owner = os.environ[OWNER_VARIABLE] = uuid4().hex
+        if not self.owner:
+            self.owner = os.environ[OWNER_VARIABLE] = uuid4().hex
         if not self.threads:
             self.threads = set(threading.enumerate())
             self.pids = set(psutil.pids())
@@ -81,15 +82,11 @@ class LeakDetector:
         try:
             yield
         finally:
-            patches = self._patches(_imported_by(getattr(item, "module", None)))
-            self._record(
-                item, item.nodeid, *self._threads(), *self._processes(), *self._variables(), *patches
-            )
-            # Comparing all modules takes longer than most tests.
+            if isinstance(item, pytest.Function):
+                # Unlike `fixturenames`, this has the fixtures that were requested dynamically.
+                self.fixtures.update(item._request._fixture_defs.values())
             if nextitem is None or nextitem.path != item.path:
-                self._record(
-                    item, f"{item.nodeid} or a test before it in its file", *self._patches(self.namespaces)
-                )
+                self._record(item.nodeid.partition("::")[0])
             due = [each for each in self.leftovers if not any(map(_is_active, each.shared_fixtures))]
             self.leftovers = [each for each in self.leftovers if each not in due]
         started = time.monotonic()
@@ -98,9 +95,14 @@ class LeakDetector:
                 pytest.fail("\n".join(each.description for each in due), pytrace=False)
             time.sleep(0.01)
 
-    def _record(self, item: pytest.Item, culprit: str, *changes: Change) -> None:
-        for what, remains in changes:
-            self.leftovers.append(Leftover(f"{culprit} left {what} behind", remains, _shared_fixtures(item)))
+    def _record(self, file: str) -> None:
+        shared = [
+            each for each in self.fixtures if _is_active(each) and inspect.isgeneratorfunction(each.func)
+        ]
+        for what, remains in (*self._threads(), *self._processes(), *self._variables(), *self._patches()):
+            self.leftovers.append(Leftover(f"A test in {file} left {what} behind", remains, shared))
+        self.owner = ""
+        self.fixtures.clear()
 
     def _threads(self) -> Iterator[Change]:
         before, self.threads = self.threads, set(threading.enumerate())
@@ -118,8 +120,8 @@ class LeakDetector:
                     command = process.as_dict(["cmdline"])["cmdline"] or [process.name()]
                     yield f"the process {pid} ({' '.join(command)[:200]})", partial(_is_running, process)
 
-    def _patches(self, modules: Iterable[str]) -> Iterator[Change]:
-        for owner, namespace, before in (each for name in modules for each in self.namespaces.get(name, ())):
+    def _patches(self) -> Iterator[Change]:
+        for owner, namespace, before in (each for watched in self.namespaces.values() for each in watched):
             if namespace != before:
                 for name, value in before.items():
                     if namespace.get(name) is sys.modules.get(f"{owner}.{name}", MISSING):
@@ -146,19 +148,6 @@ class LeakDetector:
                 for value in list(namespace.values()):
                     if isinstance(value, type) and value.__module__ == name:
                         watched.append((f"{name}.{value.__name__}", vars(value), vars(value).copy()))
-
-
-@cache
-def _imported_by(module: ModuleType | None) -> frozenset[str]:
-    values = vars(module).values() if module else ()
-    sources = (inspect.getmodule(value) for value in values if callable(value) or inspect.ismodule(value))
-    return WATCHED_LIBRARIES | {source.__name__ for source in sources if source}
-
-
-def _shared_fixtures(item: pytest.Item) -> list[pytest.FixtureDef]:
-    """Return the test's fixtures that outlive it and have a teardown, including those requested dynamically."""
-    used = item._request._fixture_defs.values() if isinstance(item, pytest.Function) else ()
-    return [each for each in used if _is_active(each) and inspect.isgeneratorfunction(each.func)]
 
 
 def _is_active(fixture: pytest.FixtureDef) -> bool:

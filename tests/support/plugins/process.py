@@ -20,8 +20,15 @@ from hypothesis.internal.conjecture import providers
 from support import TESTS_FOLDER
 from support.live.region import remove_template
 from support.plugins import caching, precompile
-from support.plugins.scheduling import DEFAULT_TIMEOUT_SECONDS
-from support.plugins.selection import find_unneeded_files
+from support.plugins.selection import DEFAULT, find_unneeded_files, requested_set
+
+DEFAULT_TIMEOUT_SECONDS = 300
+"""The time limit of a test that has no `timeout` mark."""
+MAX_WORKERS_ON_MACOS = 3
+"""Each server takes one of macOS's 32 shared memory segments, and a worker runs about five at its peak.
+
+The rest is left for the user's own region.
+"""
 
 # On a busy machine, generating inputs is slow even if the strategies are fine.
 settings.register_profile(
@@ -82,6 +89,15 @@ def pytest_cmdline_main(config: pytest.Config) -> None:
     if options.numprocesses is None and not hasattr(config, "workerinput"):
         options.numprocesses = "auto"
     options.loadscopereorder = False
+
+
+def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
+    """Each worker imports all tests, which only pays if they wait for servers. The default set mostly computes."""
+    if len(config.args) == 1 and ("::" in config.args[0] or config.args[0].endswith(".py")):
+        return 0
+    processors = os.cpu_count() or 1
+    workers = processors + 1 if requested_set(config) == DEFAULT else 2 * processors + 1
+    return min(workers, MAX_WORKERS_ON_MACOS) if sys.platform == "darwin" else workers
 
 
 def pytest_report_header(config: pytest.Config) -> str | None:

@@ -7,9 +7,7 @@ from __future__ import annotations
 
 import argparse
 import json
-import os
 import re
-import sys
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from functools import cache
@@ -22,17 +20,12 @@ from xdist.scheduler import LoadFileScheduling
 from support import ROOT, TESTS_FOLDER
 
 DURATIONS_FILE = TESTS_FOLDER / "durations.json"
-"""Seconds by test id, for slow tests and any that take a second or more. Each file has the mean of its other tests."""
+"""Seconds by test id, for those that take a second or more. Each file has the mean of its other tests."""
 QUICK_TEST_SECONDS = 0.1
-DEFAULT_TIMEOUT_SECONDS = 300
-"""The time limit of a test that has no `timeout` mark."""
 SEPARATE_UNIT_SECONDS = 30
 """A test that takes this long gains little from the servers that its file shares."""
-MAX_WORKERS_ON_MACOS = 3
-"""Each server takes one of macOS's 32 shared memory segments, and a worker runs about five at its peak.
-
-The rest is left for the user's own region.
-"""
+UNSPLIT_FOLDER = "tests/releases/"
+"""There, opening the home that a file shares takes longer than any test."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -65,19 +58,18 @@ def recorded_durations() -> dict[str, float]:
 
 
 def expected_seconds(item: pytest.Item) -> float:
-    """Return the recorded duration. A slow test that has none counts as a tenth of its timeout."""
+    """Return the recorded duration. A test with its own timeout that has none counts as a tenth of that."""
     if item.nodeid in recorded_durations():
         return recorded_durations()[item.nodeid]
-    if not item.get_closest_marker("slow"):
-        return recorded_durations().get(item.nodeid.partition("::")[0], QUICK_TEST_SECONDS)
     timeout = item.get_closest_marker("timeout")
-    return (timeout.args[0] if timeout else DEFAULT_TIMEOUT_SECONDS) // 10
+    estimate = timeout.args[0] // 10 if timeout else QUICK_TEST_SECONDS
+    return recorded_durations().get(item.nodeid.partition("::")[0], estimate)
 
 
 def work_unit(nodeid: str) -> str:
     """Return the name of the group of tests that one worker runs as a whole: a file, or one long test."""
     is_long = recorded_durations().get(nodeid, 0) >= SEPARATE_UNIT_SECONDS
-    return nodeid if is_long else nodeid.partition("::")[0]
+    return nodeid if is_long and not nodeid.startswith(UNSPLIT_FOLDER) else nodeid.partition("::")[0]
 
 
 def _units_longest_first(items: Sequence[pytest.Item]) -> list[tuple[str, int]]:
@@ -116,26 +108,14 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> WorkUnitSche
     return WorkUnitScheduling(config, log)
 
 
-def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
-    """Use twice as many workers as CPUs, because most tests wait for servers. One file runs faster without any."""
-    single = len(config.args) == 1 and ("::" in config.args[0] or config.args[0].endswith(".py"))
-    if single:
-        return 0
-    workers = 2 * (os.cpu_count() or 1)
-    return min(workers, MAX_WORKERS_ON_MACOS) if sys.platform == "darwin" else workers
-
-
 class DurationRecorder:
     def __init__(self) -> None:
         self.seconds: Counter[str] = Counter()
         self.fixture_seconds: Counter[str] = Counter()
-        self.slow: set[str] = set()
         self.not_passed: set[str] = set()
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         (self.seconds if report.when == "call" else self.fixture_seconds)[report.nodeid] += report.duration
-        if "slow" in report.keywords:
-            self.slow.add(report.nodeid)
         if not report.passed:
             self.not_passed.add(report.nodeid)
 
@@ -151,8 +131,8 @@ class DurationRecorder:
             for name in names:
                 durations.pop(name, None)
                 seconds = self.seconds[name] + fixture_seconds
-                if name in self.slow or seconds >= 1:
-                    durations[name] = max(1, round(seconds))
+                if seconds >= 1:
+                    durations[name] = round(seconds)
                 else:
                     rest.append(seconds)
             if rest:

@@ -1,4 +1,4 @@
-"""Gives the slow tests of a Terraform lesson more time, since the AWS provider sleeps for 30 seconds after a change."""
+"""Gives the live tests of a Terraform lesson more time, since the AWS provider sleeps for 30 seconds after a change."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from functools import cache
 import pytest
 
 from aurora_lab.course.places import find_places
+from support.plugins.selection import DEFAULT, set_of
 
 TIMEOUT_SECONDS = 3600
 
@@ -25,6 +26,6 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         params = item.callspec.params if hasattr(item, "callspec") else {}
         lesson = str(params.get("lesson") or params.get("exercise")).partition(".")[0]
-        if lesson in terraform_lessons() and item.get_closest_marker("slow"):
+        if lesson in terraform_lessons() and set_of(item) != DEFAULT:
             limits = [mark.args[0] for mark in item.iter_markers("timeout")]
             item.add_marker(pytest.mark.timeout(max([TIMEOUT_SECONDS, *limits])), append=False)

@@ -28,34 +28,22 @@ RELEASES = {
     "06f3f631": ("services", "mysql", "progress", "migration", "monitoring"),
     "7dd55e15": ("services", "mysql", "progress", "migration", "monitoring"),
     "143e4f8a": ("services", "mysql", "progress", "migration", "monitoring"),
+    "5f119cef": ("services", "mysql", "progress", "migration", "monitoring"),
 }
 """The released commits, each with the arguments of `releases/fill_home.py` for its home."""
-NEWEST_RELEASE = list(RELEASES)[-1]
+OLDEST_RELEASE, *_, NEWEST_RELEASE = RELEASES
+RELEASE_BY_STATE_VERSION = {1: "0f9fba8"}
+"""For each released version of the region's state, the first release that wrote it."""
+OPENED_IN_CI = {OLDEST_RELEASE, NEWEST_RELEASE, *RELEASE_BY_STATE_VERSION.values()}
+"""Building and opening a home takes minutes, so CI's cost must not grow with each release."""
 
 
-STORAGE_CODE = (
-    "aurora_lab/emulator/controlplane/state/",
-    "aurora_lab/emulator/controlplane/store.py",
-    "aurora_lab/emulator/controlplane/moto/persistence/",
-)
-
-
-def releases_with(feature: str) -> list[object]:
-    """Return the releases as parameters. Each opens a region, so only the oldest and the newest run in every CI."""
-    oldest, *between, newest = (release for release, features in RELEASES.items() if feature in features)
-    when_changed = pytest.mark.slow(covers=STORAGE_CODE)
-    return [oldest, *(pytest.param(release, marks=when_changed) for release in between), newest]
-
-
-def home_marks() -> list[pytest.MarkDecorator]:
-    """Return the marks for tests that open a release's home.
-
-    Building a home takes minutes, so they are slow.
-    """
+def releases_with(*features: str) -> list[object]:
+    """Return the releases whose homes have the features, as parameters. Those that CI doesn't open are slow."""
     return [
-        pytest.mark.user,
-        pytest.mark.slow(ci=True),
-        pytest.mark.timeout(1800),
+        pytest.param(release, marks=() if release in OPENED_IN_CI else pytest.mark.slow)
+        for release, stored in RELEASES.items()
+        if set(features) <= set(stored)
     ]
 
 

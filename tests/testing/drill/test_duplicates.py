@@ -235,6 +235,7 @@ def test_separate_transactions_are_out_of_step_if_one_is_skipped(retry, tables):
     assert (work.duplicates, work.out_of_step) == ({}, tables)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("values", [100, 1000, 10_000])
 def test_random_amounts_are_hardly_ever_taken_for_duplicates(values):
     rng = random.Random(values)

@@ -189,7 +189,7 @@ def test_reconnecting_program_passes_failover_and_cut(tmp_path: Path) -> None:
     assert outcomes["failover"]["gap"] < outcomes["failover"]["away"] + 5
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_program_that_exits_on_failover_fails_drill_and_junit_report(tmp_path: Path) -> None:
     junit = tmp_path / "drill.xml"
     code, output, errors = run_drill(tmp_path, NEVER_RECONNECTS, "--only", "failover", "--junit", str(junit))
@@ -439,6 +439,7 @@ def test_report_ends_with_the_verdict_and_a_command_that_repeats_the_drill(
     assert CliRunner().invoke(command.drill_command, [*longer, *again]).exit_code == 0
 
 
+@pytest.mark.extended
 def test_list_option_prints_all_incident_names() -> None:
     output = subprocess.run([*DRILL, "--list"], capture_output=True, text=True, timeout=60, check=True).stdout
     assert [line.split()[0] for line in output.splitlines()] == [incident.name for incident in INCIDENTS]

@@ -279,7 +279,6 @@ def test_write_to_attached_partition_is_recorded_once_for_parent_table(
     ]
 
 
-@pytest.mark.slow(ci=True)
 def test_recorder_changes_neither_query_results_nor_pg_dump(
     shared_cluster: ProgramCluster, cluster: ProgramCluster
 ) -> None:
@@ -332,7 +331,6 @@ def test_recorder_counts_statements_and_drops_extension_on_stop(shared_cluster: 
     )
 
 
-@pytest.mark.slow(ci=True)
 def test_recorder_detects_lost_rows_without_superuser(shared_cluster: ProgramCluster) -> None:
     """On AWS, the drill only has the program's login."""
     with fresh_database(shared_cluster, ClusterWithoutSuperuser) as cluster, cluster.connect() as program:
@@ -426,7 +424,6 @@ def duplicates_after_retry(statement: str, cluster: ProgramCluster, program: Ses
     return len(detector.examine(since, began, {unacknowledged}, []).duplicates)
 
 
-@pytest.mark.slow(ci=True)
 def test_interrupt_transaction_succeeds_only_during_open_write(
     cluster: ProgramCluster, program: Session
 ) -> None:
@@ -448,7 +445,6 @@ class WithoutEventTriggers(ClusterWithoutSuperuser):
         return super().execute_as_admin(instance, sql, *values)
 
 
-@pytest.mark.slow(ci=True)
 def test_heartbeat_finds_new_tables_without_event_triggers(shared_cluster: ProgramCluster) -> None:
     with fresh_database(shared_cluster, WithoutEventTriggers) as cluster, cluster.connect() as session:
         triggers.install_recorder(cluster)

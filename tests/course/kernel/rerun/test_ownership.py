@@ -74,6 +74,7 @@ def make_one_of_each(lab):
     ]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("owner", ["user", "92"])
 def test_lesson_can_change_no_kind_of_resource_of_another_owner_but_the_owner_can(lab, owner):
     def read():
@@ -208,6 +209,7 @@ def test_setup_of_a_single_exercise_is_not_called_an_earlier_try(lab, tmp_path):
     assert Kernel(lab, tmp_path / name, **NAMES).run(first, "pass") == ""
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("number", PLACES.lesson_numbers())
 def test_each_lesson_stops_at_the_card_if_the_user_has_one_of_its_clusters(lab, tmp_path, number):
     lesson = load_lesson(PLACES.checks_path(number))

@@ -11,7 +11,7 @@ from support.course.learner_kernel import start_learner_kernel
 from support.waiting import eventually
 
 pytestmark = [
-    pytest.mark.slow(ci=True, covers=("aurora_lab/emulator/controlplane/savepoints",)),
+    pytest.mark.extended,
     pytest.mark.timeout(600),
 ]
 

@@ -215,7 +215,7 @@ def presigned_url(server: HttpServer, service: str, query: str) -> str:
     return f"http://127.0.0.1:{server.port}/{query}X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential={scope}"
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 @pytest.mark.browser
 def test_cross_site_page_in_chromium_cannot_read_or_change_resources() -> None:
     with serve_providers({"rds": StubProvider("rds")}) as server, open_browser() as page:

@@ -93,7 +93,6 @@ def test_boto3_raises_modeled_exceptions_for_provider_errors(server: HttpServer)
         client.create_db_cluster(DBClusterIdentifier="c", Engine="aurora-postgresql")
 
 
-@pytest.mark.slow(ci=True)
 def test_aws_cli_prints_errors_and_fetches_all_pages(server: HttpServer, clusters: FakeRds) -> None:
     failed = run_aws_cli(server, "rds", "describe-db-clusters", "--db-cluster-identifier", "gone")
     assert failed.returncode != 0
@@ -121,7 +120,6 @@ def test_boto3_waiter_is_long_polled_until_cluster_is_available(
     assert all(clusters.from_waiter)
 
 
-@pytest.mark.slow(ci=True)
 def test_aws_cli_waiter_is_long_polled_until_cluster_is_available(
     server: HttpServer, clusters: FakeRds
 ) -> None:

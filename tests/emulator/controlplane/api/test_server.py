@@ -133,7 +133,6 @@ def test_close_releases_port_threads_and_idle_connections() -> None:
     again.close()
 
 
-@pytest.mark.slow(ci=True)
 def test_moto_is_imported_only_on_first_request_to_moto_service() -> None:
     program = """
 import sys

@@ -72,7 +72,7 @@ def delete_deployment(region: LocalRegion, identifier: str, **params: Any) -> No
     )
 
 
-@pytest.mark.slow(covers="aurora_lab/emulator/dataplane/replication_slots.py")
+@pytest.mark.slow
 def test_deployment_survives_a_failover_of_the_blue_cluster(region: LocalRegion) -> None:
     name = create_blue_cluster(region, 2)
     checker = WriteChecker(region, region.describe_cluster(name)["Endpoint"])
@@ -94,7 +94,6 @@ def test_deployment_survives_a_failover_of_the_blue_cluster(region: LocalRegion)
     delete_deployment(region, identifier)
 
 
-@pytest.mark.slow(ci=True)
 @on_each_runtime
 def test_switchover_to_next_major_version_under_load_keeps_writes_and_names(region: LocalRegion) -> None:
     name = create_blue_cluster(region, 2)
@@ -395,7 +394,7 @@ def test_switchover_is_canceled_on_timeout_and_can_be_retried(region: LocalRegio
     delete_deployment(region, identifier)
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow
 def test_region_killed_during_blue_green_switchover_loses_no_acknowledged_write() -> None:
     rng = seeded_random()
     with start_local_region() as region:
@@ -420,7 +419,7 @@ def test_region_killed_during_blue_green_switchover_loses_no_acknowledged_write(
             delete_clusters(region)
 
 
-@pytest.mark.slow(covers="aurora_lab/emulator/dataplane/logical_replication.py")
+@pytest.mark.slow
 def test_restored_snapshots_of_blue_and_green_have_nothing_of_the_deployment(region: LocalRegion) -> None:
     blue = create_blue_cluster(region)
     region.query(region.describe_cluster(blue)["Endpoint"], "CREATE PUBLICATION mine")

@@ -190,7 +190,6 @@ def test_rds_metric_alarm_notifies_and_auto_scaling_adds_reader(served_region: S
     eventually(lambda: len(region.describe_cluster(name)["DBClusterMembers"]) == 2, "there is a reader")
 
 
-@pytest.mark.slow(ci=True)
 def test_alarms_keep_state_and_tags_after_region_restart(tmp_path: Path) -> None:
     with start_served_region(tmp_path) as before:
         topic, _ = before.create_subscribed_topic("kept")

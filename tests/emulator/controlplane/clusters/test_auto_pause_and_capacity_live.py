@@ -105,7 +105,7 @@ def metric_values(region: LocalRegion, metric: str, statistic: str, instance: st
     return [float(point[statistic]) for point in points] or [0.0]
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_new_capacity_range_applies_at_once_but_max_connections_needs_reboot(
     fast_clock_region: LocalRegion,
 ) -> None:
@@ -386,7 +386,7 @@ def test_proxy_prevents_auto_pause_until_it_is_deleted(fast_clock_region: LocalR
     wait_paused(fast_clock_region, f"{name}-1")
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_connection_that_times_out_still_resumes_instance(fast_clock_region: LocalRegion) -> None:
     name = create_serverless_cluster(fast_clock_region, (1,), **AUTO_PAUSE_RANGE)
     wait_paused(fast_clock_region, f"{name}-1")

@@ -62,7 +62,7 @@ def test_restore_window_starts_at_creation_and_latest_time_advances(fast_region:
     assert backup["RestoreWindow"]["EarliestTime"] == earliest
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow
 def test_automated_snapshot_can_be_copied_and_restored_but_not_deleted(fast_region: LocalRegion) -> None:
     region, rds = fast_region, fast_region.rds
     name = region.create_cluster(instances=1)
@@ -108,7 +108,6 @@ def test_automated_snapshot_can_be_copied_and_restored_but_not_deleted(fast_regi
     assert automated_snapshots() == []
 
 
-@pytest.mark.slow(ci=True)
 def test_retained_backup_of_deleted_cluster_can_be_restored_and_deleted(fast_region: LocalRegion) -> None:
     region, rds = fast_region, fast_region.rds
     name = region.create_cluster(instances=1)
@@ -139,7 +138,6 @@ def test_retained_backup_of_deleted_cluster_can_be_restored_and_deleted(fast_reg
     assert not (region.home.bucket / "backups" / resource_id.lower()).exists()
 
 
-@pytest.mark.slow(ci=True)
 def test_stopped_cluster_can_be_restored_to_latest_restorable_time(fast_region: LocalRegion) -> None:
     region, rds = fast_region, fast_region.rds
     name = region.create_cluster(instances=1)
@@ -153,7 +151,6 @@ def test_stopped_cluster_can_be_restored_to_latest_restorable_time(fast_region: 
     assert region.query(region.finish_restore(restored), "SELECT n FROM kept") == [(6,)]
 
 
-@pytest.mark.slow(ci=True)
 def test_volume_bytes_used_metric_grows_with_data_and_counts_one_copy(fast_region: LocalRegion) -> None:
     region = fast_region
     name = region.create_cluster(instances=1)

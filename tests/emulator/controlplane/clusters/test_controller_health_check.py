@@ -18,7 +18,7 @@ def _reader_resource_id(region: FakeRegion, name: str) -> str:
     return str(instance["DbiResourceId"])
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_reader_failing_health_check_leaves_endpoints_until_repaired(
     fake_region: FakeRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -54,6 +54,7 @@ def test_reader_failing_health_check_leaves_endpoints_until_repaired(
     ]
 
 
+@pytest.mark.extended
 def test_reader_over_max_replica_lag_leaves_endpoints_until_it_catches_up(fake_region: FakeRegion) -> None:
     fake_region.create_cluster("shop", instances=2)
     plane, reader = fake_region.cluster_plane("shop"), _reader_resource_id(fake_region, "shop")

@@ -27,7 +27,6 @@ def reached_instances(region: LocalRegion, host: str, lookups: int = 12) -> set[
     return instance_ids
 
 
-@pytest.mark.slow(ci=True)
 @on_each_runtime
 def test_writer_endpoint_reaches_writer_and_reader_endpoint_all_readers(region: LocalRegion) -> None:
     name = region.create_cluster(instances=3)
@@ -43,7 +42,6 @@ def test_writer_endpoint_reaches_writer_and_reader_endpoint_all_readers(region: 
     assert f"{name}-1" not in seen
 
 
-@pytest.mark.slow(ci=True)
 def test_reader_endpoint_resolves_to_writer_without_readers(region: LocalRegion) -> None:
     name = region.create_cluster(instances=1)
     endpoint = region.describe_cluster(name)["ReaderEndpoint"]
@@ -51,7 +49,6 @@ def test_reader_endpoint_resolves_to_writer_without_readers(region: LocalRegion)
     assert region.query(endpoint, INSTANCE_ID_SQL) == [(f"{name}-1",)]
 
 
-@pytest.mark.slow(ci=True)
 def test_custom_endpoints_follow_member_lists_failover_and_deletion(region: LocalRegion) -> None:
     name = region.create_cluster(instances=3)
     rds, static, excluding = region.rds, unique_name("static"), unique_name("rest")
@@ -100,7 +97,6 @@ def describe_endpoints(region: LocalRegion, cluster: str) -> list[dict[str, str]
     return list(endpoints)
 
 
-@pytest.mark.slow(ci=True)
 @pytest.mark.parametrize("mode", ["verify-full", "require"])
 def test_psql_connects_by_endpoint_name_with_tls(region: LocalRegion, mode: str) -> None:
     name = region.create_cluster()

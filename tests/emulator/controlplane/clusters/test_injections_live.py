@@ -95,7 +95,6 @@ def _wait_until_healthy(request: pytest.FixtureRequest) -> None:
         eventually(lambda: not target.unsynced_nodes(), "all storage nodes are in sync")
 
 
-@pytest.mark.slow(ci=True)
 def test_replica_failure_serves_stale_data_until_it_ends(target: TargetCluster) -> None:
     ((reader,),) = target.query("SELECT upper(aurora_db_instance_identifier())", writer=False)
     target.query(f"SELECT aurora_inject_replica_failure(100, {LONG_SECONDS}, '{reader}')")
@@ -109,7 +108,6 @@ def test_replica_failure_serves_stale_data_until_it_ends(target: TargetCluster) 
     assert monotonic() - began > 1
 
 
-@pytest.mark.slow(ci=True)
 def test_disk_failure_of_three_nodes_blocks_quorum_commit_until_it_ends(target: TargetCluster) -> None:
     fault = {"kind": "storage-node", "name": "a1", "cluster": target.name}
     client.call_lab_api(target.region.home, "fault", {**fault, "action": "kill"})

@@ -32,7 +32,6 @@ def test_first_instance_is_writer_and_others_are_readers_in_other_zones(region: 
     assert caught.value.sqlstate == "25006"
 
 
-@pytest.mark.slow(ci=True)
 @on_each_runtime
 def test_dynamic_parameter_applies_immediately_and_static_one_after_reboot(region: LocalRegion) -> None:
     name, group = region.create_cluster(instances=2), region.create_parameter_group()

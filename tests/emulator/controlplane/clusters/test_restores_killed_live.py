@@ -17,7 +17,7 @@ from support.random_seed import seeded_random
 KILLS = int(os.environ.get("AURORA_LAB_KILLS", "12")) // 4
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow
 def test_accepted_snapshots_and_restores_complete_after_region_is_killed() -> None:
     rng = seeded_random()
     with start_local_region() as region:

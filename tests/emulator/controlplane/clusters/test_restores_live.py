@@ -48,7 +48,7 @@ def test_point_in_time_restore_recovers_dropped_table(region: LocalRegion) -> No
     )
 
 
-@pytest.mark.essential
+@pytest.mark.extended
 def test_copied_and_final_snapshots_restore_after_cluster_is_deleted(region: LocalRegion) -> None:
     rds = region.rds
     name = region.create_cluster(instances=1, DatabaseName="shop", StorageEncrypted=True)
@@ -144,7 +144,7 @@ def test_clone_is_independent_and_volume_size_counts_only_its_changes(region: Lo
     assert volume_bytes(region, clone) > updated_bytes + table_bytes / 2, "changed pages are counted"
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 @on_each_runtime
 def test_snapshot_after_failover_becomes_available(region: LocalRegion) -> None:
     """A snapshot runs PostgreSQL's tools on the backup's folder, so in a container that folder must be mounted."""
@@ -169,7 +169,7 @@ def has_processes(path: Path) -> bool:
     return bool(list(processes.scan_command_lines(str(path))))
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_deletion_cancels_stuck_restore_and_stuck_reader_creation(region: LocalRegion) -> None:
     rds, name, restored = region.rds, region.create_cluster(instances=1), unique_name("r")
     folder, endpoint = cluster_folder(region, name), region.describe_cluster(name)["Endpoint"]

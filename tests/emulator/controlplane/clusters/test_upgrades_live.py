@@ -177,7 +177,6 @@ def test_failover_and_point_in_time_restore_work_after_major_upgrade(region: Loc
 
 
 @on_each_runtime
-@pytest.mark.essential
 def test_minor_upgrade_updates_all_instances_without_losing_writes(region: LocalRegion) -> None:
     name = region.create_cluster(2, EngineVersion="17")
     host, before = region.describe_cluster(name)["Endpoint"], region.describe_cluster(name)["EngineVersion"]

@@ -12,7 +12,6 @@ COMPRESSION_SQL = "SELECT DISTINCT pg_column_compression(x), length(x) FROM long
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.slow
 def test_lz4_data_is_readable_after_restore_and_major_upgrade(region: LocalRegion) -> None:
     group = region.create_parameter_group(default_toast_compression="lz4")
     name = region.create_cluster(1, DBClusterParameterGroupName=group)

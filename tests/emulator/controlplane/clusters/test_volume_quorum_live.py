@@ -34,7 +34,7 @@ def create_three_az_cluster(region: LocalRegion) -> str:
     return name
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 @on_each_runtime
 def test_writer_az_outage_fails_over_and_third_lost_node_blocks_commits(region: LocalRegion) -> None:
     name = create_three_az_cluster(region)
@@ -77,7 +77,7 @@ def test_writer_az_outage_fails_over_and_third_lost_node_blocks_commits(region: 
     )
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_lost_read_quorum_emits_event_and_delays_failover_but_reader_serves(region: LocalRegion) -> None:
     name = region.create_cluster(instances=2)
     cluster = region.describe_cluster(name)

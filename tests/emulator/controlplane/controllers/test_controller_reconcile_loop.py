@@ -142,7 +142,6 @@ def test_sleeping_reconcile_loop_starts_stopped_cluster_at_restart_time(
     fake_region.wait_for_status("shop")
 
 
-@pytest.mark.slow(ci=True)
 def test_volume_is_reconciled_only_when_wal_sample_changes(
     fake_region: FakeRegion, reconciles: ReconcileCounter, monkeypatch: pytest.MonkeyPatch
 ) -> None:

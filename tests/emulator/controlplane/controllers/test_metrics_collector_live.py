@@ -30,7 +30,7 @@ def metric_values(region: LocalRegion, metric: str, statistic: str, **dimensions
     return [float(point[statistic]) for point in sorted(datapoints, key=lambda point: point["Timestamp"])]
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_cpu_connections_and_replica_lag_are_published_per_instance(fast_clock_region: LocalRegion) -> None:
     region = fast_clock_region
     name = region.create_cluster(instances=2)

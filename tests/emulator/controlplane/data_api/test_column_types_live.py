@@ -37,7 +37,7 @@ UNSUPPORTED_TYPES = {
 }
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_column_metadata_matches_aws_and_unsupported_types_are_rejected(
     fast_clock_region: LocalRegion,
 ) -> None:

@@ -23,7 +23,7 @@ from support.waiting import eventually
 Execute = Callable[..., dict[str, Any]]
 DATABASE_ERROR = "DatabaseErrorException"
 
-pytestmark = pytest.mark.slow(ci=True)
+pytestmark = pytest.mark.extended
 
 
 @pytest.fixture(scope="module")

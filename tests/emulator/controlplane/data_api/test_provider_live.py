@@ -242,7 +242,6 @@ def test_idle_transaction_is_rolled_back_after_timeout(
     )
 
 
-@pytest.mark.slow(ci=True)
 def test_empty_result_with_iam_authentication_returns_metadata_without_hanging(
     fast_clock_region: LocalRegion,
 ) -> None:

@@ -36,7 +36,6 @@ def restore_cluster(cluster: DsqlCluster, moment: datetime | dict[str, Any], nam
     return DsqlCluster(cluster.region, created["identifier"])
 
 
-@pytest.mark.slow(ci=True)
 def test_recovery_restores_deleted_rows_and_deleted_cluster(cluster: DsqlCluster) -> None:
     before_delete = datetime.now(UTC)
     cluster.query("DELETE FROM seat", "INSERT INTO seat VALUES (3)")

@@ -288,7 +288,6 @@ def test_transaction_is_limited_to_3000_rows_and_one_ddl_statement(cluster: Dsql
     assert cluster.query("SELECT to_regclass('t1')") == [(None,)]
 
 
-@pytest.mark.slow(ci=True)
 def test_transaction_older_than_five_minutes_is_aborted(fast_clock_region: LocalRegion) -> None:
     cluster = DsqlCluster(fast_clock_region)
     cluster.query(*ACCOUNTS_SQL)
@@ -373,7 +372,6 @@ def test_aws_cli_psql_and_psql_command_work_with_dsql_cluster(cluster: DsqlClust
     assert "balance|integer" in run(*lab_psql, "\\d account")
 
 
-@pytest.mark.slow(ci=True)
 def test_api_creates_idempotently_tags_and_honors_deletion_protection(region: LocalRegion) -> None:
     delete_dsql_clusters(region)
     api = region.boto_client("dsql")

@@ -84,7 +84,7 @@ def query(
         return list(cursor.fetchall())
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_cluster_endpoint_resolves_to_writer_and_reader_endpoint_to_reader(
     region: LocalRegion, shop: str
 ) -> None:
@@ -100,7 +100,7 @@ def test_cluster_endpoint_resolves_to_writer_and_reader_endpoint_to_reader(
     assert rows == [(each,) for each in sorted((writer, reader))]
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_mysql_connector_sqlalchemy_and_mysql_cli_connect_by_endpoint_name(
     region: LocalRegion, shop: str
 ) -> None:
@@ -147,14 +147,14 @@ def test_mysql_connector_sqlalchemy_and_mysql_cli_connect_by_endpoint_name(
     assert result.stdout.strip() == aurora_version_number(DEFAULT_VERSION), result.stderr
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_client_without_tls_is_rejected(region: LocalRegion, shop: str) -> None:
     description = region.describe_cluster(shop)
     with pytest.raises(pymysql.err.OperationalError, match="insecure transport are prohibited"):
         pymysql.connect(host=description["Endpoint"], port=description["Port"], ssl_disabled=True, **LOGIN)
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_cluster_created_for_application_tests_accepts_clients_without_tls(region: LocalRegion) -> None:
     cluster = create_cluster(region.home, unique_name("my"), 0, engine=MYSQL, database="shop")
     cluster.connect(ssl_disabled=True).close()
@@ -212,7 +212,7 @@ def test_alter_system_crash_restarts_writer_without_failover(region: LocalRegion
     assert not list(region.home.data.glob("clusters/*/volume/seed/crashed"))
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_snapshot_point_in_time_and_clone_restores_have_expected_rows(region: LocalRegion, shop: str) -> None:
     query(region, shop, INSERT_SQL)
     ((count,),) = query(region, shop, COUNT_SQL)
@@ -242,7 +242,7 @@ def test_snapshot_point_in_time_and_clone_restores_have_expected_rows(region: Lo
         assert query(region, name, COUNT_SQL) == [(expected,)], name
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_backtrack_restores_deleted_rows_on_writer_and_reader(region: LocalRegion, shop: str) -> None:
     query(region, shop, INSERT_SQL)
     before, moment = query(region, shop, COUNT_SQL), datetime.now(UTC)
@@ -261,7 +261,7 @@ def test_backtrack_restores_deleted_rows_on_writer_and_reader(region: LocalRegio
     ] == ["completed"]
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 @pytest.mark.parametrize(("days", "message"), [(1, "in the future"), (-9, "its earliest backtrack time is")])
 def test_backtrack_outside_window_is_rejected(
     region: LocalRegion, shop: str, days: int, message: str
@@ -272,7 +272,7 @@ def test_backtrack_outside_window_is_rejected(
         )
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_data_survives_region_kill_and_cluster_stop(region: LocalRegion, shop: str) -> None:
     query(region, shop, INSERT_SQL)
     before = query(region, shop, COUNT_SQL)

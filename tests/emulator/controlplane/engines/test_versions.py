@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 
+import pytest
+
 from aurora_lab.emulator.controlplane.engines import versions
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from support.fakes.clock import FakeClock
 from support.fakes.runtime import FakeRuntime
 
 
+@pytest.mark.extended
 def test_default_version_stands_in_until_a_later_installation_succeeds(tmp_path, monkeypatch, caplog):
     def fail(_version):
         raise RuntimeUnavailableError("no network")

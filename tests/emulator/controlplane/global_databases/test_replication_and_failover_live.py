@@ -23,7 +23,7 @@ def lab() -> Iterator[LocalRegion]:
         yield region
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_secondary_replicates_reports_lag_and_rejects_writes(lab: LocalRegion) -> None:
     database = GlobalDatabase(lab)
     database.add_secondary(instance=False)
@@ -59,7 +59,7 @@ def test_secondary_replicates_reports_lag_and_rejects_writes(lab: LocalRegion) -
     assert database.rds("us-east-1").describe_db_clusters()["DBClusters"] == []
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow
 def test_region_killed_during_switchover_loses_no_acknowledged_write(lab: LocalRegion) -> None:
     """Switch over and back while a client writes, with a kill at a random moment of each switchover."""
     database = GlobalDatabase(lab)
@@ -89,7 +89,7 @@ def test_region_killed_during_switchover_loses_no_acknowledged_write(lab: LocalR
     database.wait_for_rows(OTHER_REGION, {number for (number,) in lab.query(database.writer, "TABLE paid")})
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_failover_loses_unreplicated_writes_but_saves_them_in_snapshot(lab: LocalRegion) -> None:
     database = GlobalDatabase(lab)
     database.add_secondary()

@@ -16,7 +16,7 @@ from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion, start_lo
 from support.waiting import eventually
 
 pytestmark = [
-    pytest.mark.slow(ci=True),
+    pytest.mark.extended,
     pytest.mark.skipif(sys.platform != "linux", reason="the plugin is for Linux"),
 ]
 IDENTITY_SQL = "SELECT CURRENT_USER(), @@innodb_read_only"

@@ -14,6 +14,7 @@ from support.fakes.served_region import RestartableRegion
 MONITORING = "arn:aws:iam::aws:policy/service-role/AmazonRDSEnhancedMonitoringRole"
 
 
+@pytest.mark.extended
 def test_only_the_named_policy_is_loaded_until_all_are_listed(restartable: RestartableRegion) -> None:
     iam = restartable.client("iam")
     version = iam.get_policy(PolicyArn=MONITORING)["Policy"]["DefaultVersionId"]

@@ -264,7 +264,6 @@ def test_eventbridge_rule_delivers_event_to_queue_topic_and_log_group(served_reg
     assert json.loads(log_event["message"]) == detail
 
 
-@pytest.mark.slow(ci=True)
 def test_topics_queues_rules_and_subscriptions_survive_region_restart(tmp_path: Path) -> None:
     with start_served_region(tmp_path) as before:
         sqs, sns = before.boto_client("sqs"), before.boto_client("sns")

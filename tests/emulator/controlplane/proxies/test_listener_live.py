@@ -27,7 +27,7 @@ from support.live.region import (
     unique_name,
 )
 
-pytestmark = pytest.mark.slow(ci=True)
+pytestmark = pytest.mark.extended
 
 
 @contextmanager

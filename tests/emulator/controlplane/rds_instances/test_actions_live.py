@@ -79,7 +79,6 @@ def test_aurora_reader_and_replica_are_read_only_but_only_reader_is_failover_tar
     region.wait_available(cluster)
 
 
-@pytest.mark.slow(ci=True)
 @on_each_runtime
 def test_replica_promotion_creates_independent_writable_instance(region: LocalRegion) -> None:
     name = create_rds_instance(region)
@@ -109,7 +108,6 @@ def test_replica_promotion_creates_independent_writable_instance(region: LocalRe
     assert region.query(instance_host(region, second), "SELECT count(*) FROM kept") == [(2,)]
 
 
-@pytest.mark.slow(ci=True)
 def test_stopped_instance_refuses_connections_and_restarts_with_its_data(region: LocalRegion) -> None:
     name = create_rds_instance(region, MultiAZ=True, BackupRetentionPeriod=0)
     region.query(instance_host(region, name), "CREATE TABLE kept AS SELECT 1 AS n")

@@ -112,7 +112,7 @@ def has_replicated(region: LocalRegion, replica: str) -> bool:
         return False
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 @on_each_runtime
 def test_recovering_replica_keeps_rows_if_source_az_fails_next(region: LocalRegion) -> None:
     source, replica = create_rds_instance(region, "lost", AvailabilityZone="us-west-2a"), unique_name("copy")

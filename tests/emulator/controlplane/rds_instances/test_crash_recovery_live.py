@@ -61,7 +61,7 @@ class Workload:
             pass
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_region_killed_during_failover_or_replica_promotion_loses_nothing() -> None:
     rng = seeded_random()
     with start_local_region() as region:

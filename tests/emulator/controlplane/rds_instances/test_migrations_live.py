@@ -8,7 +8,7 @@ from support.live.rds_instances import create_rds_instance, instance_host
 from support.live.region import LocalRegion, unique_name
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_rds_snapshot_restores_as_aurora_cluster_with_data_and_quorum_commit(region: LocalRegion) -> None:
     rds = region.rds
     source, snapshot, name = create_rds_instance(region), unique_name("snap"), unique_name("moved")

@@ -31,7 +31,7 @@ from support.live.write_checker import WriteChecker
 STARTED, COMPLETED = "Multi-AZ instance failover started.", "Multi-AZ instance failover completed."
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 @on_each_runtime
 def test_standby_is_synchronous_in_other_az_and_has_no_endpoint(region: LocalRegion) -> None:
     name = create_rds_instance(region, MultiAZ=True)
@@ -56,7 +56,7 @@ def known_endpoints(region: LocalRegion) -> list[str]:
     return [word.strip(" ,.;\n") for word in refusal.split() if ".rds.amazonaws.com" in word]
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_commit_waits_for_standby_but_not_for_read_replica(region: LocalRegion) -> None:
     name = create_rds_instance(region, MultiAZ=True)
     replica = create_read_replica(region, name)
@@ -141,7 +141,7 @@ def has_replicated(region: LocalRegion, replica: str) -> bool:
         return False
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_killed_single_az_primary_restarts_in_place_without_data_loss(region: LocalRegion) -> None:
     name = create_rds_instance(region)
     server_port = instance_lab_status(region, name)["server_port"]

@@ -17,7 +17,7 @@ from support.live.write_checker import WriteChecker
 from support.waiting import eventually
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_final_snapshot_and_replica_have_every_acknowledged_commit(embedded_region: LocalRegion) -> None:
     region, snapshot, restored = embedded_region, unique_name("final"), unique_name("again")
     rds, name = region.rds, create_rds_instance(region, MultiAZ=True)
@@ -35,7 +35,7 @@ def test_final_snapshot_and_replica_have_every_acknowledged_commit(embedded_regi
         assert set(checker.history.acknowledged) - {n for (n,) in rows} == set()
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_source_is_deleted_while_its_replica_is_being_created(embedded_region: LocalRegion) -> None:
     region, replica = embedded_region, unique_name("copy")
     name = create_rds_instance(region, MultiAZ=True)
@@ -80,7 +80,7 @@ def test_snapshots_of_primary_and_replica_restore_their_rows(embedded_region: Lo
     assert _count_rows(region, name) == 10
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_point_in_time_restore_recovers_rows_from_before_and_after_failover(
     embedded_region: LocalRegion,
 ) -> None:

@@ -86,7 +86,7 @@ def latest_lag(region: LocalRegion, cluster: str) -> float | None:
     return float(max(points, key=lambda point: point["Timestamp"])["Maximum"]) if points else None
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_replica_is_read_only_survives_a_crash_and_has_every_row_after_promotion(
     own_region: LocalRegion,
 ) -> None:

@@ -163,7 +163,6 @@ def test_subnets_and_vpc_cannot_be_deleted_while_cluster_uses_them(served: Serve
     ec2.delete_vpc(VpcId=vpc)
 
 
-@pytest.mark.slow(ci=True)
 def test_pending_move_into_vpc_protects_its_groups_and_subnets(served: ServedRegion) -> None:
     vpc, shop = Vpc(served, zones="abc"), {"DBClusterIdentifier": "shop"}
     group = vpc.add_security_group()

@@ -47,7 +47,6 @@ def test_port_is_open_only_if_rule_matches_protocol_port_and_source(
     assert port_blocked_reason(groups, ["sg-2", "sg-recorded-only"], 5432, USER_PROGRAMS) == ""
 
 
-@pytest.mark.slow(ci=True)
 def test_client_times_out_unless_group_has_ingress_rule_for_port(
     region: LocalRegion, proxied: tuple[str, str]
 ) -> None:
@@ -97,7 +96,6 @@ def test_client_times_out_unless_group_has_ingress_rule_for_port(
         region.connect(host, connect_timeout=2)
 
 
-@pytest.mark.slow(ci=True)
 def test_groups_and_rules_survive_region_restart(region: LocalRegion) -> None:
     ec2 = region.boto_client("ec2")
     group = ec2.create_security_group(
@@ -126,7 +124,6 @@ def test_groups_and_rules_survive_region_restart(region: LocalRegion) -> None:
     region.boto_client("ec2").delete_security_group(GroupId=group)
 
 
-@pytest.mark.slow(ci=True)
 def test_proxy_with_empty_security_group_times_clients_out(
     region: LocalRegion, proxied: tuple[str, str]
 ) -> None:

@@ -169,7 +169,6 @@ def test_password_change_past_retry_limit_keeps_old_password(
     assert not region.describe_cluster("shop").get("PendingModifiedValues")
 
 
-@pytest.mark.slow(ci=True)
 def test_password_change_is_applied_after_writer_recovers(
     region: FakeRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -186,7 +185,6 @@ def test_password_change_is_applied_after_writer_recovers(
     eventually(lambda: not region.describe_cluster("shop").get("PendingModifiedValues"), "nothing is pending")
 
 
-@pytest.mark.slow(ci=True)
 def test_full_disk_is_retried_without_marking_instance_failed(
     region: FakeRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -22,6 +22,7 @@ def pack_event(kind: int, body: bytes) -> bytes:
     return struct.pack("<IBIIIH", 1798016647, kind, 1, 19 + len(body), 0, 0) + body
 
 
+@pytest.mark.extended
 def test_commit_times_are_read_from_tagged_gtid_events(tmp_path: Path) -> None:
     first, second = (pack_event(42, bytes.fromhex(each)) for each in (TAGGED, REPLICATED))
     file = tmp_path / "binlog.000001"

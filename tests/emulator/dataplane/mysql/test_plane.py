@@ -32,7 +32,6 @@ COUNT_SQL = "SELECT COUNT(*) FROM acknowledged"
 INSERT_SQL = "INSERT INTO acknowledged VALUES (1)"
 
 
-@pytest.mark.essential
 def test_reader_replicates_commits_and_rejects_writes(shared_mysql_cluster: MySqlCluster) -> None:
     before = shared_mysql_cluster.query_value(shared_mysql_cluster.one, COUNT_SQL)
     shared_mysql_cluster.query(shared_mysql_cluster.one, INSERT_SQL)
@@ -54,7 +53,6 @@ def test_master_user_can_create_trigger(shared_mysql_cluster: MySqlCluster) -> N
     assert shared_mysql_cluster.query_value(shared_mysql_cluster.one, "SELECT i FROM watched") == 2
 
 
-@pytest.mark.slow(ci=True)
 def test_replica_promotion_under_load_loses_no_acknowledged_commit(mysql_cluster: MySqlCluster) -> None:
     mysql_cluster.start(readers=1)
     acknowledged, stop = 0, threading.Event()
@@ -87,7 +85,6 @@ def test_replica_promotion_under_load_loses_no_acknowledged_commit(mysql_cluster
     stop.set()
 
 
-@pytest.mark.slow(ci=True)
 def test_interrupted_replica_promotion_is_completed_by_new_plane(
     mysql_cluster: MySqlCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -111,7 +108,6 @@ def test_interrupted_replica_promotion_is_completed_by_new_plane(
     )
 
 
-@pytest.mark.essential
 def test_removing_last_instance_keeps_data_for_next_writer(mysql_cluster: MySqlCluster) -> None:
     mysql_cluster.start()
     mysql_cluster.query(mysql_cluster.one, INSERT_SQL)
@@ -397,7 +393,6 @@ def test_new_plane_recovers_writer_left_frozen(mysql_cluster: MySqlCluster) -> N
     assert mysql_cluster.query(mysql_cluster.one, "SELECT 1") == [(1,)]
 
 
-@pytest.mark.slow(ci=True)
 def test_dynamic_parameter_applies_static_is_pending_and_invalid_is_rejected(
     mysql_cluster: MySqlCluster,
 ) -> None:
@@ -471,7 +466,6 @@ def test_writer_keeps_binlog_files_for_retention_hours(mysql_cluster: MySqlClust
     assert prune_and_list() == [3]
 
 
-@pytest.mark.slow(ci=True)
 def test_named_time_zones_work_in_convert_tz_and_as_parameter(mysql_cluster: MySqlCluster) -> None:
     mysql_cluster.start()
     convert_sql = "SELECT CONVERT_TZ('2026-07-01 12:00:00', 'UTC', 'US/Eastern')"

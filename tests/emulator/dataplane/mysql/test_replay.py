@@ -31,7 +31,7 @@ EVENTS_SQL = """
     FROM information_schema.events ORDER BY 1, 2
 """
 
-pytestmark = pytest.mark.slow(ci=True)
+pytestmark = pytest.mark.extended
 
 
 @pytest.mark.parametrize(

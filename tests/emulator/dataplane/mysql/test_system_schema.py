@@ -26,7 +26,7 @@ GUIDE = tomllib.loads(Path(__file__).with_name("aws_guide.toml").read_text(encod
 DIFFERENCES_PAGE = ROOT / "docs/reference/differences/aurora-mysql.md"
 VERSION_3 = next(iter(MYSQL_VERSIONS))
 pytestmark = [
-    pytest.mark.slow(ci=True),
+    pytest.mark.extended,
     pytest.mark.parametrize(
         "default_cluster",
         [DEFAULT_VERSION, pytest.param(VERSION_3, marks=pytest.mark.slow)],

@@ -20,7 +20,6 @@ def test_compiled_library_matches_current_source(name: str, system: str) -> None
     assert source_digest(name).encode() in (COMPILED_FOLDER / f"{name}-{system}.so").read_bytes()
 
 
-@pytest.mark.slow(ci=True)
 @pytest.mark.parametrize(
     ("statement", "rows"),
     [
@@ -58,7 +57,6 @@ def test_reader_returns_aurora_variables_and_replica_host_status(
     assert shared_mysql_cluster.query(shared_mysql_cluster.two, statement) == rows
 
 
-@pytest.mark.slow(ci=True)
 @pytest.mark.parametrize(
     "statement",
     [
@@ -83,14 +81,12 @@ def test_innodb_read_only_is_on_only_for_reader_in_every_query_form(
     assert values == ["OFF", "ON"]
 
 
-@pytest.mark.slow(ci=True)
 def test_show_variables_lists_aurora_variables(shared_mysql_cluster: MySqlCluster) -> None:
     variables = dict(shared_mysql_cluster.query(shared_mysql_cluster.two, "SHOW VARIABLES"))
     names = ("innodb_read_only", "aurora_server_id", "aurora_version", "aurora_read_replica_read_committed")
     assert [variables[name] for name in names] == ["ON", "two", "8.4.7", "OFF"]
 
 
-@pytest.mark.slow(ci=True)
 def test_rewritten_expression_keeps_its_column_name(shared_mysql_cluster: MySqlCluster) -> None:
     with (
         shared_mysql_cluster.connect(shared_mysql_cluster.one) as connection,
@@ -100,7 +96,6 @@ def test_rewritten_expression_keeps_its_column_name(shared_mysql_cluster: MySqlC
         assert cursor.fetchone() == {"@@innodb_read_only": 0, "AURORA_VERSION()": "8.4.7"}
 
 
-@pytest.mark.slow(ci=True)
 @pytest.mark.parametrize("sql_notes", ["ON", "OFF"])
 def test_rewrite_adds_no_note_and_hides_no_other_condition(shared_mysql_cluster, sql_notes):
     with shared_mysql_cluster.connect(shared_mysql_cluster.one) as connection, connection.cursor() as cursor:
@@ -114,13 +109,11 @@ def test_rewrite_adds_no_note_and_hides_no_other_condition(shared_mysql_cluster,
                 cursor.execute("SELECT aurora_version() FROM")
 
 
-@pytest.mark.slow(ci=True)
 def test_string_literals_in_long_statement_are_not_rewritten(shared_mysql_cluster: MySqlCluster) -> None:
     text = "aurora_version() " * 2000
     assert shared_mysql_cluster.query(shared_mysql_cluster.one, f"SELECT LENGTH('{text}')") == [(len(text),)]
 
 
-@pytest.mark.slow(ci=True)
 def test_aurora_names_in_long_statement_are_rewritten(shared_mysql_cluster: MySqlCluster) -> None:
     statement = (
         f"SELECT aurora_version(), COUNT(*) FROM information_schema.replica_host_status /* {'x' * 20_000} */"

@@ -9,7 +9,7 @@ from aurora_lab.emulator.runtime import rdsutils
 from support.live.region import PASSWORD, unique_name
 
 pytestmark = [
-    pytest.mark.slow(covers="aurora_lab/emulator/runtime/rdsutils/"),
+    pytest.mark.slow,
     pytest.mark.skipif(
         rdsutils.find_compiled_library(rdsutils.MAJORS[0]) is None,
         reason="there is no rdsutils for this system",

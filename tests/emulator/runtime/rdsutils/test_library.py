@@ -16,6 +16,7 @@ pytestmark = pytest.mark.skipif(
 )
 
 
+@pytest.mark.extended
 def test_zeroed_shared_memory_is_not_resident(cluster: DataPlaneCluster) -> None:
     """At startup, PostgreSQL zeroes a query buffer for each connection: 150 MiB in this test."""
     parameters = {"max_connections": "300", "track_activity_query_size": str(512 << 10)}

@@ -18,7 +18,7 @@ from aurora_lab.emulator.controlplane.simple_resources.subnets import (
 from support.api.stub_server import expect_client_error
 from support.fakes.served_region import RestartableRegion
 
-pytestmark = pytest.mark.slow(ci=True)
+pytestmark = pytest.mark.extended
 
 RESOURCES = (
     "vpcs",

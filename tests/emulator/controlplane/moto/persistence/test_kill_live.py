@@ -7,7 +7,7 @@ import pytest
 from support.live.region import start_local_region
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.extended
 def test_answered_calls_survive_a_kill_and_stay_private() -> None:
     with start_local_region() as region:
         kms, s3 = region.boto_client("kms"), region.boto_client("s3")

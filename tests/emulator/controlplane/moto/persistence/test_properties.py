@@ -32,7 +32,6 @@ def test_every_service_with_resources_is_stored_and_tested() -> None:
 
 
 @pytest.mark.parametrize("service", MAKERS)
-@pytest.mark.essential
 def test_restart_changes_no_read(restartable: RestartableRegion, service: str) -> None:
     work = Workload(restartable, service, SEED)
     for index in range(3):
