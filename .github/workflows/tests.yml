@@ -21,7 +21,7 @@ jobs:
   tests:
     name: ${{ matrix.system }}, Python ${{ matrix.python }}
     runs-on: ${{ matrix.system }}
-    timeout-minutes: 120
+    timeout-minutes: 150
     strategy:
       fail-fast: false
       matrix:
@@ -33,6 +33,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+          fetch-depth: 0  # the homes of earlier releases are made from their commits
       - uses: astral-sh/setup-uv@v8.1.0
       - name: Install zsh, into which a test pastes our commands
         if: runner.os == 'Linux'
@@ -43,31 +44,19 @@ jobs:
         run: |
           uv run aurora-lab grade --need 6 --report grades/00 solutions/00_*.ipynb
           uv run aurora-lab grade --need 8 --report grades/more solutions/01_*.ipynb solutions/05_*.ipynb solutions/08_*.ipynb
-      - name: The default set
-        run: uv run pytest
+      # A lesson whose server can't be downloaded would only be skipped below.
+      - name: Download PostgreSQL and MySQL
+        run: |
+          uv run python -m aurora_lab.emulator.runtime.versions
+          uv run python -m aurora_lab.emulator.runtime.mysql.binaries
+      - name: CI's set of tests
+        run: uv run pytest --ci
       - name: Keep the grades
         if: always()
         uses: actions/upload-artifact@v7
         with:
           name: grades-${{ matrix.system }}-${{ matrix.python }}
           path: grades
-  macos:
-    name: Every lesson on macOS
-    runs-on: macos-15
-    timeout-minutes: 90
-    steps:
-      - uses: actions/checkout@v7
-        with:
-          persist-credentials: false
-      - uses: astral-sh/setup-uv@v8.1.0
-      - run: uv run aurora-lab doctor
-      # A lesson whose server can't be downloaded would only be skipped below.
-      - name: Download PostgreSQL and MySQL
-        run: |
-          uv run python -m aurora_lab.emulator.runtime.versions
-          uv run python -m aurora_lab.emulator.runtime.mysql.binaries
-      - name: The solutions of all lessons pass
-        run: uv run pytest -n 2 tests/lessons/test_lessons.py::test_solution_passes_with_full_points
   ci:
     name: Every test, shard ${{ matrix.shard }}
     runs-on: ubuntu-latest

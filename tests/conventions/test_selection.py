@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import sys
 from pathlib import Path
@@ -119,6 +120,17 @@ def test_store_durations_updates_only_the_tests_that_ran(project: Path) -> None:
     stored = json.loads((project / "tests/durations.json").read_text())
     assert 0 < stored.pop("tests/console/test_app.py") < 1
     assert stored == {"tests/lessons/test_lesson_21.py::test_wrong": 40}
+
+
+def test_each_guarantee_has_its_test_in_ci() -> None:
+    page = (ROOT / "docs/contributing/tests.md").read_text(encoding="utf-8")
+    rows = re.findall(r"\| `(\S+\.py)` \| `(test_\w+)` \|", page)
+    listed = {f"tests/{file}::{name}" for file, name in rows}
+    options = ("--ci", "--collect-only", "--quiet", "-n", "0")
+    result = run_command([sys.executable, "-m", "pytest", *options, *sorted(listed)], cwd=ROOT, timeout=280)
+    collected = {line.partition("[")[0] for line in result.stdout.splitlines()}
+    assert len(listed) > 20
+    assert listed - collected == set(), result.stderr
 
 
 @pytest.mark.parametrize(

@@ -35,17 +35,9 @@ def test_push_does_not_cancel_the_weekly_run() -> None:
 
 def test_jobs_that_run_the_suite_fetch_the_history() -> None:
     jobs = [
-        job
-        for job in JOBS
-        if commands(job)[-1:] == ["uv run pytest tests"] or ".ci/run" in str(commands(job))
+        job for job in JOBS if commands(job)[-1:] == ["uv run pytest --ci"] or ".ci/run" in str(commands(job))
     ]
     assert [inputs(job, "actions/checkout").get("fetch-depth") for job in jobs] == [0, 0]
-
-
-def test_macos_job_names_a_test_that_exists() -> None:
-    (job,) = (job for job in JOBS if job["runs-on"].startswith("macos"))
-    file, _, test = commands(job)[-1].split()[-1].partition("::")
-    assert f"def {test}(" in (ROOT / file).read_text(encoding="utf-8")
 
 
 def test_matrix_runs_every_shard_of_all_tests() -> None:

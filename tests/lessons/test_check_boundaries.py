@@ -11,6 +11,8 @@ from aurora_lab.course.region_view import SqlError
 from support.course.recordings import SOLUTION, load_case
 from support.course.replay import assert_card_is_complete, replay_edited
 
+pytestmark = pytest.mark.extended
+
 Change = Callable[[str, Any], tuple[dict[str, Any], dict[str, Any]]]
 """Takes an exercise and a value, and returns the edits of responses and of variables that put the value in place."""
 

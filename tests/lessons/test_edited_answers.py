@@ -12,6 +12,8 @@ from support.course import recordings
 from support.course.recordings import SOLUTION, decode, load_case
 from support.course.replay import assert_card_is_complete, replay, replay_edited
 
+pytestmark = pytest.mark.extended
+
 PASSES = ""
 REFUSED = "database-refused"
 LONG_AGO = datetime(2020, 1, 1, tzinfo=UTC)

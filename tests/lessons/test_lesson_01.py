@@ -11,6 +11,8 @@ import pytest
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 
+pytestmark = pytest.mark.extended
+
 LESSON = load_lesson(find_places().checks_path("01"))
 CRASH, SCRIPT = LESSON["01.1"], LESSON["01.6"]
 START = datetime(2026, 1, 1, tzinfo=UTC)

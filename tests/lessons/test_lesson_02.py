@@ -12,6 +12,8 @@ from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
 from support.course.replay import replay_edited
 
+pytestmark = pytest.mark.extended
+
 LESSON = load_lesson(find_places().checks_path("02"))
 NIGHT = range(301, 401)
 

@@ -9,6 +9,8 @@ import pytest
 from aurora_lab.course.region_view import Connection
 from support.course.replay import replay_edited
 
+pytestmark = pytest.mark.extended
+
 BEFORE_CREATION, AFTER_CREATION = datetime.min.replace(tzinfo=UTC), datetime.max.replace(tzinfo=UTC)
 
 

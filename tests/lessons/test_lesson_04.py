@@ -15,6 +15,8 @@ from aurora_lab.course.places import find_places, read_catalog
 from support.course.learner_kernel import start_learner_kernel
 from support.course.lesson_sources import GRADING_TEST_TIMEOUT_SECONDS, load_source
 
+pytestmark = pytest.mark.extended
+
 LESSON = load_lesson(find_places().checks_path("04"))
 NOON = datetime(2026, 7, 4, 12, tzinfo=UTC)
 

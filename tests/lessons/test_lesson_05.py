@@ -15,6 +15,8 @@ from aurora_lab.course.places import find_places
 from aurora_lab.course.region_view import SqlError
 from support.course.replay import replay_edited
 
+pytestmark = pytest.mark.extended
+
 LESSON = load_lesson(find_places().checks_path("05"))
 REFUSAL, CONNECTIONS, CUSTOM, NO_READER = (LESSON[name] for name in ("05.5", "05.6", "05.7", "05.9"))
 CREATED_AT = datetime(2026, 1, 1, tzinfo=UTC)

@@ -16,6 +16,8 @@ from aurora_lab.course.kernel.rerun.read_only import only_reads
 from aurora_lab.course.places import find_places
 from support.course.lesson_sources import load_source
 
+pytestmark = pytest.mark.extended
+
 LESSON = load_lesson(find_places().checks_path("06"))
 START = datetime(2026, 12, 1, 12, tzinfo=UTC)
 FLEET = ("ferry-1", "ferry-2", "ferry-3")

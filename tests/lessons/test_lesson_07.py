@@ -15,6 +15,8 @@ from aurora_lab.course.places import find_places
 from aurora_lab.course.scenarios.lesson_07 import AutoScalingScenario
 from aurora_lab.course.scenarios.reader_limits import CONNECTIONS_METRIC, ScalingState
 
+pytestmark = pytest.mark.extended
+
 PLACES = find_places()
 LESSON = load_lesson(PLACES.checks_path("07"))
 READER_ENDPOINT = "rail.cluster-ro-abc"

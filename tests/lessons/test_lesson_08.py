@@ -11,6 +11,8 @@ import pytest
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 
+pytestmark = pytest.mark.extended
+
 LESSON = load_lesson(find_places().checks_path("08"))
 TIERS, GAP, DOUBT, RETRY = (LESSON[name] for name in ("08.1", "08.2", "08.6", "08.7"))
 START = datetime(2026, 1, 1, tzinfo=UTC)

@@ -14,6 +14,8 @@ from aurora_lab.course.region_view import SqlError
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.drill import build_drill_magic
 
+pytestmark = pytest.mark.extended
+
 EXERCISE = load_lesson(find_places().checks_path("08"))["08.9"]
 START = datetime(2026, 1, 1, tzinfo=UTC)
 FAILOVER_SECONDS = 2.0

@@ -15,6 +15,8 @@ from aurora_lab.course.places import find_places
 from aurora_lab.models.plan import read_plan
 from support.course.lesson_sources import load_source
 
+pytestmark = pytest.mark.extended
+
 LESSON = load_lesson(find_places().checks_path("09"))
 PARCELS = {
     "DBClusterIdentifier": "parcels",

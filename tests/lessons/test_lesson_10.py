@@ -19,6 +19,8 @@ from aurora_lab.course.scenarios.lesson_10 import (
     sell_during_switchover,
 )
 
+pytestmark = pytest.mark.extended
+
 LESSON = load_lesson(find_places().checks_path("10"))
 NOON = datetime(2026, 7, 4, 12, tzinfo=UTC)
 OUT, BACK = ("oregon", "AZ us-west-2a is out (killed)."), ("oregon", "AZ us-west-2a is back.")

@@ -15,6 +15,8 @@ from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.scenarios.lesson_11 import ConflictTrials
 
+pytestmark = pytest.mark.extended
+
 LESSON = load_lesson(find_places().checks_path("11"))
 RUSH = LESSON["11.3"]
 SALE = "            sale(session, customer)\n            return session.commit()\n"

@@ -17,6 +17,8 @@ from aurora_lab.course.exercises import Mistake, Pending, load_lesson
 from aurora_lab.course.places import find_places
 from support.course.replay import Edits, replay_edited
 
+pytestmark = pytest.mark.extended
+
 
 def workflow_script(action: str) -> str:
     """Return the workflow's Python step with GitHub's expressions substituted."""

@@ -12,6 +12,8 @@ from aurora_lab.course.checking.verdicts import run_check
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 
+pytestmark = pytest.mark.extended
+
 LESSON = load_lesson(find_places().checks_path("13"))
 
 TABLE = {

@@ -10,6 +10,8 @@ import pytest
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 
+pytestmark = pytest.mark.extended
+
 LESSON = load_lesson(find_places().checks_path("15"))
 CLUSTER = {
     "DBClusterIdentifier": "depot",

@@ -15,6 +15,8 @@ from aurora_lab.course.checking.verdicts import Verdict, run_check
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
 
+pytestmark = pytest.mark.extended
+
 LESSON = load_lesson(find_places().checks_path("16"))
 SIZE = "db.t4g.medium"
 LOG = """05:06:07 UTC:[local]:stocktake@pizza:[4711]:FATAL:  terminating connection due to administrator command

@@ -21,6 +21,8 @@ from aurora_lab.course.scenarios.lesson_17 import AuctionScenario, opening_price
 from support.course.lesson_sources import load_source
 from support.live.region import LocalRegion, eventually, start_local_region
 
+pytestmark = pytest.mark.extended
+
 LESSON = load_lesson(find_places().checks_path("17"))
 SORTED = LESSON["17.1"]
 BIDS_SQL = "SELECT price, aurora_db_instance_identifier() FROM bids WHERE bidder = %s"

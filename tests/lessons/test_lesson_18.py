@@ -24,6 +24,8 @@ from aurora_lab.grader.grade import GradeOptions
 from aurora_lab.testing.mysql_by_address import replace_hosts_with_addresses
 from support.course.lesson_sources import load_source, skip_without_mysql
 
+pytestmark = pytest.mark.extended
+
 PLACES = find_places()
 LESSON = load_lesson(PLACES.checks_path("18"))
 ALTERNATIVE_ANSWERS = {

@@ -23,6 +23,8 @@ from support.course.lesson_sources import load_source
 from support.course.replay import replay_edited
 from support.live.region import LocalRegion, eventually, start_local_region
 
+pytestmark = pytest.mark.extended
+
 PLACES = find_places()
 LESSON = load_lesson(PLACES.checks_path("19"))
 PASSWORD = "open-daily-19"
@@ -127,7 +129,6 @@ def test_notebook_with_console_code_gets_full_points(
     assert sum(item.points for item in results) == len(LESSON.exercises)
 
 
-@pytest.mark.extended
 def test_first_exercise_of_lesson_02_can_be_solved_in_console() -> None:
     with start_local_region() as region:
         learner = Learner(region)

@@ -10,6 +10,8 @@ from aurora_lab.course.scenarios.lesson_20 import OLD_INSTANCE
 from support.course.learner_kernel import start_learner_kernel
 from support.course.replay import replay_edited
 
+pytestmark = pytest.mark.extended
+
 OLD_INSTANCE_DIMENSION = {"Name": "DBInstanceIdentifier", "Value": OLD_INSTANCE}
 GROUP_ROLE = """
 for host in (trial_host, old_host):

@@ -16,6 +16,8 @@ from support.course.recordings import load_case
 from support.course.replay import replay_edited
 from support.plugins.terraform_lessons import terraform_lessons
 
+pytestmark = pytest.mark.extended
+
 PLACES = find_places()
 LESSON = load_lesson(PLACES.checks_path("21"))
 ORIGINAL_ID = "cluster-FIRST"

@@ -8,8 +8,10 @@ from pathlib import Path
 
 import pytest
 
+from aurora_lab.emulator.controlplane.store import SCHEMA_VERSION
 from support.commands import run_command
 from support.releases import release_homes
+from support.releases.commits import RELEASE_BY_STATE_VERSION, RELEASES, releases_with
 from support.releases.release_homes import FILL_SCRIPT, cache_path, ensure_home_archive, missing_commit_reason
 
 pytestmark = pytest.mark.extended
@@ -47,6 +49,12 @@ def test_home_archive_is_built_once_per_release_and_features(
     for features in ((), (), ("mysql",)):
         assert ensure_home_archive("0f9fba8", features) == cache_path("0f9fba8", features)
     assert builds == [(), ("mysql",)]
+
+
+def test_ci_opens_a_home_of_each_earlier_version_of_the_state() -> None:
+    assert set(range(1, SCHEMA_VERSION)) <= set(RELEASE_BY_STATE_VERSION)
+    in_ci = {case.values[0] for case in releases_with() if not case.marks}
+    assert in_ci == {"0f9fba8", list(RELEASES)[-1], *RELEASE_BY_STATE_VERSION.values()}
 
 
 def test_fill_script_refuses_to_run_without_local_endpoint(tmp_path: Path) -> None:

@@ -1,8 +1,12 @@
 """Tests the baseline of snapshots, restores and clones."""
 
+import pytest
+
 from aurora_lab.cli.bench.backups import time_plain_copy
 from aurora_lab.cli.bench.region import BenchRegion
 from aurora_lab.emulator.runtime.files import ServerFiles
+
+pytestmark = pytest.mark.extended
 
 
 def test_plain_copy_skips_the_wal_and_a_file_that_has_disappeared(scripted, monkeypatch):

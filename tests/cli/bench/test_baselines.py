@@ -12,6 +12,8 @@ from aurora_lab.emulator.runtime.processes import scan_command_lines
 from support.temp_folders import temporary_server_folder
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.fixture(scope="module")
 def server_home():

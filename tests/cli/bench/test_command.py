@@ -17,7 +17,7 @@ from aurora_lab.cli.bench.volume import compare_commits
 from support import marks
 from support.fakes.script import patch_imports
 
-pytestmark = marks.isolated_cli
+pytestmark = [pytest.mark.extended, marks.isolated_cli]
 
 
 class StubBenchRegion:

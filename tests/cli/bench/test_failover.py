@@ -9,6 +9,8 @@ import pytest
 from aurora_lab.cli.bench import failover
 from support.fakes.sql import FakePostgres
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.mark.parametrize(
     ("error", "reconnects"), [(psycopg.OperationalError, True), (psycopg.DataError, False)]

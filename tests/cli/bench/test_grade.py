@@ -23,6 +23,8 @@ from aurora_lab.grader.grade import GradeOptions
 from support.fakes.clock import FakeClock
 from support.fakes.script import patch_imports
 
+pytestmark = pytest.mark.extended
+
 SOURCES = {
     "given": "import boto3",
     "prediction": "guess = 'a'",

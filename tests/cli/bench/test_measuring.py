@@ -7,6 +7,8 @@ import pytest
 
 from aurora_lab.cli.bench.measuring import background_process, median_of, time_call
 
+pytestmark = pytest.mark.extended
+
 
 def test_median_leaves_out_an_outlier(clock):
     durations = iter([1, 90, 2, 5, 5, 7, 8, 9])

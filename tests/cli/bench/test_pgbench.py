@@ -10,6 +10,8 @@ from aurora_lab.cli.bench.region import BenchRegion
 from support.fakes.lab_api import cluster_status, instance_status
 from support.fakes.script import patch_imports
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.fixture
 def install_pgbench(tmp_path, monkeypatch):

@@ -6,6 +6,8 @@ import pytest
 from aurora_lab.cli.bench.region import wait_until_connectable
 from support.fakes.sql import FakePostgres
 
+pytestmark = pytest.mark.extended
+
 
 def test_waiting_for_a_connection_lasts_until_the_outage_is_over(clock):
     database = FakePostgres({"pg_is_in_recovery": [(False,)]})

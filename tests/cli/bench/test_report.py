@@ -4,6 +4,8 @@ import pytest
 
 from aurora_lab.cli.bench.report import ResultRow, compare_rates, format_row, ratio_noise
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.mark.parametrize(
     ("row", "cells"),

@@ -10,7 +10,7 @@ from aurora_lab.cli.torture.clients import Workload
 from aurora_lab.cli.torture.command import WORKLOAD_CLASSES
 from aurora_lab.cli.torture.history import VisibleRows
 
-pytestmark = pytest.mark.usefixtures("simulated_clock")
+pytestmark = [pytest.mark.extended, pytest.mark.usefixtures("simulated_clock")]
 
 
 class Database:

@@ -19,6 +19,8 @@ from aurora_lab.emulator.client import client
 from support.fakes.script import patch_everywhere, patch_imports
 from support.fakes.scripted_region import REGION_DOWN
 
+pytestmark = pytest.mark.extended
+
 INSTANCES = ("one", "two")
 REPLICAS = {"read replica": "replica.test"}
 

@@ -7,6 +7,8 @@ from aurora_lab.emulator.runtime import processes
 from support.fakes.script import patch_everywhere
 from support.fakes.scripted_region import REGION_DOWN
 
+pytestmark = pytest.mark.extended
+
 IDENTIFIER = "a" * 26
 
 

@@ -10,6 +10,8 @@ from aurora_lab.cli.torture import history as histories
 from aurora_lab.cli.torture.history import History, HistoryPoint, VisibleRows
 from support.fakes.clock import FakeClock
 
+pytestmark = pytest.mark.extended
+
 ONE, TWO, THREE = "170010000000A", "170010000000B", "170010000000C"
 """Timelines, oldest first."""
 

@@ -1,9 +1,12 @@
 """Tests the connections of the torture target for Aurora MySQL."""
 
 import pymysql
+import pytest
 
 from aurora_lab.cli.torture.mysql import MySqlTarget
 from support.fakes.script import patch_everywhere
+
+pytestmark = pytest.mark.extended
 
 
 def test_sessions_time_out(scripted, create_target, monkeypatch):

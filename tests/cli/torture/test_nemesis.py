@@ -7,9 +7,12 @@ from itertools import chain, cycle
 from pathlib import Path
 
 import psutil
+import pytest
 
 from aurora_lab.cli.torture.nemesis import Nemesis
 from aurora_lab.cli.torture.target import TortureTarget
+
+pytestmark = pytest.mark.extended
 
 
 class FakeTarget(TortureTarget):

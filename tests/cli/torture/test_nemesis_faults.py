@@ -16,6 +16,8 @@ from aurora_lab.common.timeouts import wait_or_raise
 from support.fakes.script import patch_imports
 from support.fakes.scripted_region import REGION_DOWN
 
+pytestmark = pytest.mark.extended
+
 
 @dataclass
 class Process:

@@ -7,6 +7,8 @@ import pytest
 
 from aurora_lab.cli.torture.power_failure import damage_file, simulate_power_failure
 
+pytestmark = pytest.mark.extended
+
 CONTENT = b"x" * 10_000
 
 

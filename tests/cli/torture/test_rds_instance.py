@@ -9,6 +9,8 @@ from aurora_lab.emulator.runtime import processes
 from support.fakes.script import patch_everywhere
 from support.fakes.scripted_region import REGION_DOWN
 
+pytestmark = pytest.mark.extended
+
 EARLIEST = {"RestoreWindow": {"EarliestTime": datetime(2026, 3, 1, 12, 30, 5, 250, tzinfo=UTC)}}
 
 

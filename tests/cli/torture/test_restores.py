@@ -23,6 +23,8 @@ from support.fakes.aws import aws_error
 from support.fakes.script import in_turn
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 LONG_AGO = datetime(2020, 1, 1, tzinfo=UTC)
 GONE = aws_error("DBClusterNotFoundFault")
 CREATIONS = (

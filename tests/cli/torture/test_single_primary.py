@@ -14,6 +14,8 @@ from support.fakes.script import in_turn, patch_everywhere, patch_imports
 from support.fakes.scripted_region import REGION_DOWN
 from support.fakes.sql import FakePostgres
 
+pytestmark = pytest.mark.extended
+
 NOW = 1_000_000
 RETENTION_SECONDS = 35 * 86_400 / 30
 """35 days on the target's lab clock."""

@@ -16,6 +16,8 @@ from aurora_lab.testing import temporary_region
 from support.fakes.script import in_turn, patch_everywhere, patch_imports, resolve_answer
 from support.fakes.scripted_region import REGION_DOWN, REGION_INFO
 
+pytestmark = pytest.mark.extended
+
 
 def cluster_status(status="available"):
     instances = [

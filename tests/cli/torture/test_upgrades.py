@@ -8,6 +8,8 @@ from aurora_lab.cli.torture.target import TortureTarget
 from aurora_lab.cli.torture.upgrades import UpgradeInjector
 from support.fakes.sql import FakePostgres
 
+pytestmark = pytest.mark.extended
+
 
 def offer_versions(scripted, *versions):
     targets = [

@@ -38,7 +38,7 @@ from support.fakes.aws_account import (
 )
 from support.fakes.script import in_turn, patch_everywhere, patch_imports
 
-pytestmark = pytest.mark.usefixtures("no_network")
+pytestmark = [pytest.mark.extended, pytest.mark.usefixtures("no_network")]
 
 PLAN_05, PLAN_14 = "05 | 1 Aurora db.t4g.medium | or express", "14 | 1 Aurora db.r6g.large"
 SIMULATOR = "iam:SimulatePrincipalPolicy"
@@ -190,7 +190,6 @@ def test_denied_describe_vpcs_is_only_a_warning(account: FakeAccount) -> None:
     assert any(re.match("Not checked: .*default VPC.*DescribeVpcs", line) for line in account.printed)
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("action", required_actions("14"))
 def test_each_missing_permission_stops_cell(action: str, account: FakeAccount) -> None:
     account.denied = {action}

@@ -6,6 +6,8 @@ import pytest
 
 from aurora_lab.course.scenarios.lesson_02 import TwoShopsScenario
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.mark.parametrize("source", [{}, {"ReadReplicaSourceDBInstanceIdentifier": "rds-shop"}])
 def test_set_up_ends_outages_moves_the_writer_and_recreates_only_a_promoted_replica(fakes, source):

@@ -7,6 +7,8 @@ import pytest
 from aurora_lab.course.scenarios import lesson_03
 from aurora_lab.course.scenarios.lesson_03 import BoxOfficeScenario
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.mark.parametrize("is_renamed", [False, True])
 @pytest.mark.parametrize("has_reader", [False, True])

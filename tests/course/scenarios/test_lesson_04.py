@@ -16,6 +16,8 @@ from aurora_lab.course.scenarios.lesson_04 import StorageScenario
 from support.fakes.clock import after
 from support.fakes.script import in_turn
 
+pytestmark = pytest.mark.extended
+
 LESSON = load_lesson(find_places().checks_path("04"))
 STORAGE = StorageScenario(MagicMock())
 VALID_DESIGNS = [(6, 4, 3), (9, 5, 5), (9, 6, 4)]

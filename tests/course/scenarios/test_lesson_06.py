@@ -13,6 +13,8 @@ from support.fakes.clock import START, after
 from support.fakes.script import in_turn
 from support.fakes.threads import InlineExecutor
 
+pytestmark = pytest.mark.extended
+
 SCALING = "ServerlessV2ScalingConfiguration"
 FALL = [(5, 4.0), (6, 2.0), (7, 0.5)]
 

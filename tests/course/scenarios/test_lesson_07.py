@@ -14,6 +14,8 @@ from aurora_lab.course.scenarios.readers_plot import ReaderSample
 from support.fakes.scenarios import DNS_TTL, READER_HOST
 from support.fakes.script import in_turn
 
+pytestmark = pytest.mark.extended
+
 ADDED = f"{AUTO_SCALED_PREFIX}1"
 WHICH_INSTANCE = "aurora_db_instance_identifier"
 HIGH_ALARM = {

@@ -15,6 +15,8 @@ from support.fakes.scenarios import WRITER_HOST
 from support.fakes.script import in_turn, patch_imports
 from support.fakes.threads import DeferredExecutor, InlineThread
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.mark.parametrize("setting", [{"target_session_attrs": "read_write"}, {"conect_timeout": 2}])
 def test_watch_raises_invalid_setting_and_cancels_incident(

@@ -20,6 +20,8 @@ from aurora_lab.course.scenarios.lesson_09 import (
 from aurora_lab.course.views.bill_picture import SECTION_COLORS, bill_svg
 from support.fakes.script import in_turn
 
+pytestmark = pytest.mark.extended
+
 PLAN = """
 [cluster]
 instances = [ { class = "db.r6g.large" } ]

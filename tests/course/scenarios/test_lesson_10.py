@@ -20,6 +20,8 @@ from support.fakes.clock import START
 from support.fakes.scenarios import cluster_arn
 from support.fakes.threads import InlineExecutor
 
+pytestmark = pytest.mark.extended
+
 GLOBAL_HOST = "tickets.global.rds.test"
 HIGH_LAG, EARLIER_LAG = (("global-lag", {"milliseconds": lag}) for lag in (1000, 70))
 

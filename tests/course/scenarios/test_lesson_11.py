@@ -16,6 +16,8 @@ from aurora_lab.course.scenarios.lesson_11 import (
 from support.fakes.script import in_turn
 from support.fakes.threads import InlineExecutor
 
+pytestmark = pytest.mark.extended
+
 CONFLICT = "Another client sold the same seat, and committed first."
 
 

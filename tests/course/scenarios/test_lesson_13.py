@@ -13,6 +13,8 @@ from aurora_lab.course.scenarios.trials import ConnectionCutScenario
 from support.fakes.clock import START
 from support.fakes.script import in_turn
 
+pytestmark = pytest.mark.extended
+
 
 def test_report_that_retries_forever_does_not_outlive_its_ride(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(lesson_13, "LAST_REPORT_SECONDS", 0.0)

@@ -15,6 +15,8 @@ from support.fakes.aws import aws_error
 from support.fakes.script import in_turn
 from support.fakes.threads import InlineExecutor
 
+pytestmark = pytest.mark.extended
+
 POOL_LOG = logging.getLogger("psycopg.pool")
 PROXY = {"DBProxyName": "shop", "Status": "available", "Endpoint": "shop.proxy-1.rds.test"}
 

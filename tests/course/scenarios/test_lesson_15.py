@@ -13,6 +13,8 @@ from support.fakes.scenarios import cluster_arn
 from support.fakes.script import in_turn
 from support.fakes.threads import DeferredExecutor
 
+pytestmark = pytest.mark.extended
+
 
 def set_deployments(fakes, *states):
     """Each state is a status, the fields of a deployment, or None if there is no deployment."""

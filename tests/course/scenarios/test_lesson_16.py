@@ -12,6 +12,8 @@ from aurora_lab.course.scenarios.pizzeria_programs import Program
 from aurora_lab.course.scenarios.waiting import StillWaitingError
 from support.fakes.script import in_turn
 
+pytestmark = pytest.mark.extended
+
 GROUP = {"DBClusterParameterGroupName": "pizza-logical"}
 TOPIC = "arn:aws:sns:eu-west-1:123456789012:on-call"
 BLOCKER = choose_culprit(2, 16)

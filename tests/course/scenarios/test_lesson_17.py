@@ -10,6 +10,8 @@ from aurora_lab.course.scenarios import lesson_17
 from aurora_lab.course.scenarios.lesson_17 import BUSY_MACHINE_MESSAGE, AuctionScenario, plot_visits
 from support.fakes.script import in_turn
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.fixture
 def auction(fakes):

@@ -14,6 +14,8 @@ from aurora_lab.course.scenarios.lesson_17 import (
     has_too_many_fresh_reads,
 )
 
+pytestmark = pytest.mark.extended
+
 ROW = (7, 100, "hammer-2")
 ROW_AS_DICT = dict(zip(("lot", "price", "by"), ROW, strict=True))
 

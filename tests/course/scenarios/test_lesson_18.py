@@ -15,6 +15,8 @@ from support.fakes.clock import after
 from support.fakes.script import in_turn
 from support.fakes.threads import InlineThread
 
+pytestmark = pytest.mark.extended
+
 
 def test_dump_keeps_a_learners_file_of_the_same_name(tmp_path):
     (tmp_path / "school.sql").write_text("mine")

@@ -16,6 +16,8 @@ from support.fakes.aws import aws_error
 from support.fakes.scenarios import WRITER_HOST
 from support.fakes.script import in_turn
 
+pytestmark = pytest.mark.extended
+
 OLD_HOST = "shop-old.rds.test"
 REPLICA = {"ReplicationSourceIdentifier": "arn:old"}
 IN_VPC = {"Name": "vpc-id", "Values": ["vpc-1"]}

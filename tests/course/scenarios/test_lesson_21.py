@@ -16,6 +16,8 @@ from aurora_lab.course.scenarios.reader_limits import AUTO_SCALED_PREFIX
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from support.fakes.script import in_turn
 
+pytestmark = pytest.mark.extended
+
 GONE = psycopg.OperationalError("gone")
 
 

@@ -6,6 +6,8 @@ import pytest
 
 from support.live.cluster import DataPlaneCluster, shared_on_each_runtime
 
+pytestmark = pytest.mark.extended
+
 WORDS = "(VALUES ('cake'), ('Bread'), ('apple'), ('Äpfel')) AS word (x)"
 SORTED = "Äpfel apple Bread cake"
 
@@ -27,7 +29,6 @@ def test_default_locale_sorts_and_folds_case_as_en_us(shared_cluster: DataPlaneC
     )
 
 
-@pytest.mark.extended
 @shared_on_each_runtime
 @pytest.mark.parametrize("collation", ["en_US", "en_US.utf8"])
 def test_en_us_collation_exists_and_sorts_alphabetically(

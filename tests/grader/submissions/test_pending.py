@@ -12,6 +12,8 @@ from support.grader.graded_class import GradedClass, scored_notebook, stub_gradi
 from support.grader.platforms import ANN, BO, CY, PLATFORMS, Canvas, Platform
 from support.random_seed import seeded_random
 
+pytestmark = pytest.mark.extended
+
 HEADER = "learner,exercise,points,reason\n"
 EXPORT = '# In[1]:\nlab.check("00.1")\n'
 
@@ -110,7 +112,6 @@ def test_feedback_agrees_with_an_adjusted_mark(graded: GradedClass, row: str, ca
     assert "✗" not in page
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("platform_type", PLATFORMS)
 def test_stray_files_cells_and_commas_change_no_mark_or_are_named(
     graded: GradedClass, platform_type: type[Platform]

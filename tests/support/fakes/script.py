@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable
+from functools import cache
 from types import ModuleType
 from typing import Any, NoReturn
 
@@ -76,5 +77,15 @@ def restore_late_imports() -> None:
 
 
 def _lab_modules_with(name: str, value: object) -> list[ModuleType]:
-    modules = (module for key, module in sys.modules.copy().items() if key.startswith("aurora_lab."))
-    return [module for module in modules if name in vars(module) and vars(module)[name] is value]
+    return [
+        module for module in _lab_modules_naming(name, len(sys.modules)) if vars(module).get(name) is value
+    ]
+
+
+@cache
+def _lab_modules_naming(name: str, _module_count: int) -> list[ModuleType]:
+    """Thousands of tests ask, and the answer changes only with an import."""
+    modules = sys.modules.copy()
+    return [
+        module for key, module in modules.items() if key.startswith("aurora_lab.") and name in vars(module)
+    ]

@@ -7,7 +7,11 @@ import subprocess
 from functools import cache
 from pathlib import Path
 
+import pytest
+
 from aurora_lab.cli.authoring.reference.environment import TABLE_FILE, load_sections
+
+pytestmark = pytest.mark.extended
 
 ROOT = TABLE_FILE.parents[4]
 DECLARED = [

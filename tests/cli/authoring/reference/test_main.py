@@ -1,10 +1,13 @@
 """Tests the command that updates the generated pages."""
 
+import pytest
 from click.testing import CliRunner
 
 from aurora_lab.cli.authoring.reference import __main__ as program
 from aurora_lab.cli.authoring.reference import pages
 from support.fakes.script import patch_imports
+
+pytestmark = pytest.mark.extended
 
 
 def test_only_missing_and_stale_pages_are_written_and_named(tmp_path, monkeypatch):

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
 from aurora_lab.cli.authoring.reference.markdown import format_docstring, format_prose
+
+pytestmark = pytest.mark.extended
 
 
 def test_options_variables_and_paths_become_code() -> None:

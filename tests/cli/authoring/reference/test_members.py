@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import pytest
+
 from aurora_lab.cli.authoring.reference.members import find_members, render_members
 from aurora_lab.course.lab import Lab
 from aurora_lab.course.scenarios.helpers import BackgroundStatement
 from aurora_lab.testing.fixtures import Aurora, Measured
+
+pytestmark = pytest.mark.extended
 
 
 def signatures(cls: type) -> dict[str, str]:

@@ -24,6 +24,8 @@ from aurora_lab.course.real_aws.api import RealAws
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.testing.fixtures import Aurora, Measured
 
+pytestmark = pytest.mark.extended
+
 ROOT = FOLDER.parents[1]
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
 PLUGINS = [import_module(name) for name in PROJECT["entry-points"]["pytest11"].values()]

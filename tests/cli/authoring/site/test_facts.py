@@ -2,11 +2,15 @@
 
 import re
 
+import pytest
+
 from aurora_lab.cli.authoring.site import facts as facts_page
 from aurora_lab.cli.authoring.site.facts import insert_fact_table
 from aurora_lab.course.facts import load_facts
 from support import ROOT
 from support.fakes.script import patch_imports
+
+pytestmark = pytest.mark.extended
 
 
 def test_every_fact_has_one_anchor_with_its_text_and_source() -> None:

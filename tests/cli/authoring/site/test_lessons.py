@@ -14,6 +14,8 @@ from aurora_lab.cli.authoring.site.lessons import build_lesson_files, link_exerc
 from aurora_lab.course.places import read_catalog
 from support import ROOT
 
+pytestmark = pytest.mark.extended
+
 LESSONS = ROOT / "lessons"
 
 

@@ -8,6 +8,8 @@ import pytest
 
 from aurora_lab.cli.authoring.site.links import find_link_problems
 
+pytestmark = pytest.mark.extended
+
 
 def check(site: Path, html: str, css: str = "") -> list[str]:
     (site / "lessons").mkdir()

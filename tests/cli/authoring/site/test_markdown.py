@@ -6,6 +6,8 @@ import pytest
 
 from aurora_lab.cli.authoring.site.markdown import to_python_markdown
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.mark.parametrize(
     ("text", "expected"),

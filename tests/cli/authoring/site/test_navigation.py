@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
 from aurora_lab.cli.authoring.site.navigation import build_navigation, search_boost
+
+pytestmark = pytest.mark.extended
 
 
 def test_new_pages_and_folders_follow_the_known_ones() -> None:
