@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable
-from functools import cache
+from functools import lru_cache
 from types import ModuleType
 from typing import Any, NoReturn
 
@@ -77,15 +77,11 @@ def restore_late_imports() -> None:
 
 
 def _lab_modules_with(name: str, value: object) -> list[ModuleType]:
-    return [
-        module for module in _lab_modules_naming(name, len(sys.modules)) if vars(module).get(name) is value
-    ]
+    modules = map(sys.modules.get, _lab_module_names(len(sys.modules), next(reversed(sys.modules))))
+    return [module for module in modules if module and vars(module).get(name) is value]
 
 
-@cache
-def _lab_modules_naming(name: str, _module_count: int) -> list[ModuleType]:
+@lru_cache(maxsize=1)
+def _lab_module_names(_module_count: int, _last_imported: str) -> list[str]:
     """Thousands of tests ask, and the answer changes only with an import."""
-    modules = sys.modules.copy()
-    return [
-        module for key, module in modules.items() if key.startswith("aurora_lab.") and name in vars(module)
-    ]
+    return [key for key in sys.modules.copy() if key.startswith("aurora_lab.")]
