@@ -13,9 +13,10 @@ from aurora_lab.cli import encoding
 from support import marks
 from support.commands import run_command
 
-pytestmark = [pytest.mark.extended, marks.isolated_cli]
+pytestmark = [marks.isolated_cli]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("command", [["progress"], ["facts", "3.11"], ["drill", "--help"]], ids=" ".join)
 def test_commands_succeed_on_latin_1_terminal(command: list[str], tmp_path) -> None:
     environment = {**os.environ, "PYTHONIOENCODING": "iso-8859-1", "AURORA_LAB_HOME": str(tmp_path)}

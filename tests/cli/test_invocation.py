@@ -16,7 +16,7 @@ from support import marks
 from support.fakes.lab_api import RunCli
 from support.fakes.script import patch_everywhere
 
-pytestmark = [pytest.mark.extended, marks.isolated_cli]
+pytestmark = [marks.isolated_cli]
 
 SCRIPTS = sysconfig.get_path("scripts")
 
@@ -86,6 +86,7 @@ def test_installed_copy_under_uv_is_invoked_by_full_path(
     )
 
 
+@pytest.mark.extended
 def test_commands_in_messages_use_detected_invocation(
     run_cli: RunCli, capfd: pytest.CaptureFixture[str]
 ) -> None:

@@ -12,8 +12,6 @@ from aurora_lab.console.host import NavEntry
 from support.console_client import ConsoleClient, open_app
 from support.fakes.region import FakeRegion
 
-pytestmark = pytest.mark.extended
-
 
 def test_every_link_is_below_the_mount_point(console_client: ConsoleClient, fake_lab: FakeRegion) -> None:
     fake_lab.create_cluster("shop")
@@ -38,6 +36,7 @@ def test_host_adds_a_page_and_a_script() -> None:
     assert page.soup.select("script[src='/host/map.js']")
 
 
+@pytest.mark.extended
 def test_every_entry_of_the_navigation_opens(console_client: ConsoleClient, fake_lab: FakeRegion) -> None:
     fake_lab.create_cluster("shop")
     links = console_client.get("databases").soup.select(".side-nav a")
@@ -52,6 +51,7 @@ def test_stopped_region_says_how_to_start_it() -> None:
     assert (page.status, page.error) == (503, "The region is not running. Start it with `aurora-lab start`.")
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "url",
     [
@@ -69,6 +69,7 @@ def test_unknown_name_is_not_found(console_client: ConsoleClient, url: str) -> N
     assert "none" in page.error or "mars-1" in page.error
 
 
+@pytest.mark.extended
 def test_action_without_its_resource_gets_an_error_page(console_client: ConsoleClient) -> None:
     actions = [name for name in ACTIONS if name not in ("create-database", "create-parameter-group")]
     assert [name for name in actions if not console_client.get(f"actions/{name}").error] == []

@@ -22,8 +22,6 @@ from aurora_lab.course.places import CourseError
 from aurora_lab.course.region_view import RegionGoneError, SqlError
 from support.fakes.clock import FakeClock
 
-pytestmark = pytest.mark.extended
-
 CHECKS = """
 from aurora_lab.course.exercises import Mistake, Passed, exercise
 from .helper import WORD
@@ -110,6 +108,7 @@ def test_known_mistake_uses_catalog_explanation_and_unknown_one_its_own() -> Non
     assert run_check(make_exercise(other), None, {}).explanation == "its own words"
 
 
+@pytest.mark.extended
 def test_explanation_of_mistake_includes_security_group_problems() -> None:
     class Region:
         def security_group_problems(self) -> list[str]:
@@ -128,6 +127,7 @@ def test_explanation_of_mistake_includes_security_group_problems() -> None:
     assert explanation == "No inbound rule lets your programs in."
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("error", "name"),
     [

@@ -134,6 +134,14 @@ def test_names_that_the_api_refuses_get_the_master_users_privileges(
         other.delete()
 
 
+@pytest.mark.essential
+@pytest.mark.parametrize(("variables", "database"), [({}, "shop"), ({"POSTGRES_DB": "orders"}, "orders")])
+def test_database_is_named_after_the_user_by_default(entrypoint: ModuleType, variables, database) -> None:
+    login = entrypoint.cluster_from_environment(None, LOGIN | variables).login
+    assert (login.user, login.password, login.database) == ("shop", "test", database)
+
+
+@pytest.mark.essential
 def test_login_may_come_from_files(entrypoint: ModuleType, tmp_path: Path) -> None:
     (tmp_path / "secret").write_text("from a file\n")
     variables = {"POSTGRES_PASSWORD_FILE": str(tmp_path / "secret")}
@@ -142,6 +150,7 @@ def test_login_may_come_from_files(entrypoint: ModuleType, tmp_path: Path) -> No
         entrypoint.cluster_from_environment(None, {**variables, "POSTGRES_PASSWORD": "other"})
 
 
+@pytest.mark.essential
 def test_unknown_command_line_arguments_raise_usage_error(entrypoint: ModuleType) -> None:
     for arguments in (["-c"], ["-c", "max_connections"], ["--port", "9"], ["bash"]):
         with pytest.raises(ValueError, match="Set parameters with `-c NAME=VALUE`"):

@@ -10,8 +10,6 @@ from aurora_lab.console.errors import ConsoleError
 from support.console.account import CAPACITY, GATEWAY, MANAGED_PASSWORD, PRIVATE_SUBNETS, arn
 from support.console_client import CONFIRMED, LOGIN, PASSWORD
 
-pytestmark = pytest.mark.extended
-
 VPC = "Virtual private cloud (VPC)"
 NEW_GROUP = {"VPC security group (firewall)": "+new", "New VPC security group name": "mine"}
 NEW_VPC = {VPC: "+new", "New VPC security group name": "mine"}

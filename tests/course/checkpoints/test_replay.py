@@ -12,8 +12,6 @@ from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.editions import list_editions, read_solution
 from aurora_lab.course.places import CourseError, find_places, read_catalog
 
-pytestmark = pytest.mark.extended
-
 PLACES = find_places()
 
 

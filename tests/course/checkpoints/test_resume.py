@@ -26,8 +26,6 @@ from aurora_lab.emulator.client import client as client_module
 from aurora_lab.emulator.client.client import RegionError
 from support.fakes.script import patch_everywhere
 
-pytestmark = pytest.mark.extended
-
 TRANSFORM = TransformerManager().transform_cell
 CLUSTER = {"Endpoint": "writer.example", "ReaderEndpoint": "reader.example", "DBClusterArn": "arn"}
 

@@ -33,8 +33,6 @@ from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.course.shift.record import Outcome, ShiftRecord, save_shift
 from support.fakes.script import patch_imports
 
-pytestmark = pytest.mark.extended
-
 PLACES = find_places()
 LESSONS = read_catalog(PLACES.lessons)
 PREDICTION_EXERCISES = [exercise for lesson in LESSONS for exercise in lesson.prediction_exercises]
@@ -195,6 +193,7 @@ def test_review_without_solved_exercises_explains_where_questions_come_from(home
     assert "after you solve it" in str(displayed[0])
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("exercise", PREDICTION_EXERCISES)
 def test_every_prediction_loads_as_question_with_its_options(exercise: str) -> None:
     question = load_question(PLACES, exercise)

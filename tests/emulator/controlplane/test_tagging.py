@@ -10,8 +10,6 @@ from botocore.exceptions import ClientError
 from aurora_lab.emulator.controlplane.dsql.documents import DSQL_CLUSTER
 from support.fakes.served_region import ServedRegion
 
-pytestmark = pytest.mark.extended
-
 LOGIN = {"MasterUsername": "teacher", "MasterUserPassword": "correct-horse-9"}
 
 
@@ -22,6 +20,7 @@ def create_cluster(served: ServedRegion, name: str, **tags: str) -> str:
     return arn
 
 
+@pytest.mark.extended
 def test_tags_of_rds_dsql_and_sns_are_listed_filtered_added_and_removed(served_region: ServedRegion) -> None:
     api, sns, dsql = (served_region.boto_client(name) for name in ("resourcegroupstaggingapi", "sns", "dsql"))
     shop, other = (

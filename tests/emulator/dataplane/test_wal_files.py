@@ -11,8 +11,6 @@ from aurora_lab.emulator.runtime.base import Runtime
 from support.live.cluster import DataPlaneCluster
 from support.live.cluster_actions import wait_for_storage_nodes
 
-pytestmark = pytest.mark.extended
-
 
 def copy_node_wal(cluster: DataPlaneCluster, runtime: Runtime, folder: Path, *names: str) -> dict[str, Path]:
     copies = {}
@@ -37,6 +35,7 @@ def written_size(copy: Path) -> int:
     return len(segment.file.read_bytes().rstrip(b"\0"))
 
 
+@pytest.mark.extended
 def test_find_longest_copy_picks_most_valid_wal_and_ignores_stale_bytes(cluster: DataPlaneCluster) -> None:
     cluster.start()
     cluster.query(cluster.one, "CREATE TABLE t AS SELECT generate_series(1, 2000) AS i")

@@ -17,8 +17,6 @@ from aurora_lab.grader.submissions.roster import Roster
 from support.fakes.script import patch_imports
 from support.grader.graded_class import GradedClass
 
-pytestmark = pytest.mark.extended
-
 HEADER = "learner,exercise,points,reason\n"
 ROSTER = "Name,ID,Email\nAnn Smith,4711,ann@x.org\nBo Lee,4712,bo@x.org\nCy Fox,4713,cy@x.org\n"
 
@@ -39,6 +37,7 @@ def grade_with_adjustments(graded_class: GradedClass, lines: str) -> tuple[list[
     return [row[-1] for row in gradebook[1:]], output
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("lines", "points"),
     [
@@ -80,6 +79,7 @@ def test_valid_adjustment_changes_gradebook_points(
     assert ("Handed in late: Bo Lee." in output) == ("late," not in lines)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("line", "message"),
     [

@@ -22,8 +22,6 @@ from aurora_lab.grader.submissions.discovery import SubmittedFile, collect_submi
 from aurora_lab.grader.submissions.roster import Submitter
 from aurora_lab.grader.submissions.run import _read_notebook
 
-pytestmark = pytest.mark.extended
-
 PLACES = find_places()
 LESSON_NUMBERS = PLACES.lesson_numbers()
 Notebook = Any
@@ -96,6 +94,7 @@ ALTERATIONS = {
 }
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("number", LESSON_NUMBERS)
 @pytest.mark.parametrize("alteration", ALTERATIONS)
 def test_lesson_and_answers_are_recovered_from_altered_notebook(number: str, alteration: str) -> None:

@@ -10,8 +10,6 @@ from aurora_lab.emulator.dataplane.types import InstanceSpec
 from support.fakes.region import FakeRegion, start_fake_region
 from support.waiting import eventually
 
-pytestmark = pytest.mark.extended
-
 
 def test_replica_promotion_prefers_lowest_tier_then_largest_class(fake_region: FakeRegion) -> None:
     fake_region.create_cluster("shop")
@@ -24,6 +22,7 @@ def test_replica_promotion_prefers_lowest_tier_then_largest_class(fake_region: F
     )
 
 
+@pytest.mark.extended
 def test_hung_writer_is_fenced_and_replica_is_promoted(fake_region: FakeRegion) -> None:
     fake_region.create_cluster("shop", instances=2)
     plane = fake_region.cluster_plane("shop")

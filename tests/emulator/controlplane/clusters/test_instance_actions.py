@@ -16,8 +16,6 @@ from aurora_lab.emulator.dataplane.types import ClusterError
 from support.fakes.region import FakeRegion, start_fake_region
 from support.waiting import eventually
 
-pytestmark = pytest.mark.extended
-
 ROLE = "arn:aws:iam::123456789012:role/monitor"
 COMBINATION, VALUE = "InvalidParameterCombination: ", "InvalidParameterValue: "
 MEMBER_ERROR = f"{COMBINATION}The specified DB Instance is a member of a cluster. Modify "

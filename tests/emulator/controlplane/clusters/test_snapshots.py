@@ -22,8 +22,6 @@ from support.fakes.region import (
 from support.fakes.script import patch_imports
 from support.waiting import eventually
 
-pytestmark = pytest.mark.extended
-
 
 def describe_snapshots(region: FakeRegion, **params: Any) -> list[dict[str, Any]]:
     snapshots: list[dict[str, Any]] = region.rds("DescribeDBClusterSnapshots", **params)["DBClusterSnapshots"]
@@ -46,6 +44,7 @@ def image_folder(region: FakeRegion, name: str) -> Path:
     return region.component(ClusterSnapshotController).image_folder(document)
 
 
+@pytest.mark.extended
 def test_describing_automated_snapshot_by_name_requires_snapshot_type(fake_region: FakeRegion) -> None:
     fake_region.create_cluster("shop")
     (automated,) = eventually(
@@ -147,6 +146,7 @@ def test_cross_region_snapshot_copy_keeps_tags_and_can_be_restored(tmp_path: Pat
         other_region.wait_for_status("shop")
 
 
+@pytest.mark.extended
 def test_interrupted_cross_region_copy_resumes_when_source_region_opens(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -11,8 +11,6 @@ from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
 from support.fakes.region import MYSQL, FakeRegion, create_mysql_cluster, create_mysql_with_writer
 from support.waiting import eventually
 
-pytestmark = pytest.mark.extended
-
 COMBINATION, VALUE = "InvalidParameterCombination", "InvalidParameterValue"
 VERSION_8_0 = "8.0.mysql_aurora.3.05.2"
 

@@ -10,8 +10,6 @@ import pytest
 
 from support.fakes.region import MASTER_LOGIN, FakeRegion, start_two_fake_regions
 
-pytestmark = pytest.mark.extended
-
 POSTGRESQL = "aurora-postgresql"
 
 

@@ -15,8 +15,6 @@ from support.fakes.read_back import AURORA, OPTION_GROUP, PROXY, ROLE_ARN, SUBNE
 from support.fakes.region import MASTER_LOGIN, FakeRegion, start_fake_region
 from support.waiting import eventually
 
-pytestmark = pytest.mark.extended
-
 CLUSTER, READER, INSTANCE, RESTORE = "cluster", "reader", "instance", "restore"
 NEW_PROXY, POOL = "proxy", "pool"
 ACTIONS = {

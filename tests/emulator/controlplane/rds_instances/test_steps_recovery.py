@@ -18,8 +18,6 @@ from support.fakes.planes import FakeRdsPlane
 from support.fakes.region import FakeRegion, start_fake_region
 from support.waiting import eventually
 
-pytestmark = pytest.mark.extended
-
 FAILOVER = ["Multi-AZ instance failover started.", "Multi-AZ instance failover completed."]
 RESTARTED = "DB instance restarted."
 

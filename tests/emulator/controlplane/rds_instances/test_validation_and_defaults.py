@@ -11,8 +11,6 @@ from aurora_lab.emulator.controlplane.state.validation import windows_overlap
 from support.fakes.region import FakeRegion
 from support.waiting import eventually
 
-pytestmark = pytest.mark.extended
-
 ROLE_ARN = "arn:aws:iam::123456789012:role/monitoring"
 INVALID_VALUE, INVALID_COMBINATION = "InvalidParameterValue", "InvalidParameterCombination"
 

@@ -12,8 +12,6 @@ from aurora_lab.emulator.controlplane.controllers.controller import complete_tra
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER
 from support.fakes.region import FakeRegion, start_fake_region
 
-pytestmark = pytest.mark.extended
-
 INVALID_VALUE, INVALID_COMBINATION = "InvalidParameterValue", "InvalidParameterCombination"
 ARN_PREFIX = "arn:aws:rds:us-west-2:123456789012"
 SOURCE_ARN = f"{ARN_PREFIX}:db:pg"
