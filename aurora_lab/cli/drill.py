@@ -50,9 +50,14 @@ DEFAULT_REPEATS = 5
 NOT_REACHED_REASON = "the drill ended before this incident"
 CLUSTER_PARAMETERS = {
     POSTGRESQL: {"rds.logical_replication": "1"},
-    MYSQL: {"performance_schema": "1", "authentication_policy": "*:mysql_native_password"},
+    MYSQL: {
+        "performance_schema": "1",
+        "binlog_rows_query_log_events": "1",
+        "authentication_policy": "*:mysql_native_password",
+    },
 }
-"""Blue/green deployments need logical replication. MySQL's performance schema counts statements and errors.
+"""Blue/green deployments need logical replication. MySQL's performance schema counts statements and errors, and the
+statements in its binlog tell the kinds of transaction apart.
 
 Without TLS, many MySQL drivers refuse caching_sha2_password, which is the default of Aurora MySQL 8.4.
 """
@@ -73,6 +78,8 @@ the drill checks what the database has stored, and whether the program still wri
 table that it used continuously before. A program that exits or hangs is restarted. The effect of a single fault is a
 matter of luck, so an incident that the program survives is repeated (--strikes). Unless --strikes is 1, there are up
 to 20 more repeats while the number of writing connections keeps falling, because other workers can mask one that died.
+`cut` also gets up to 20 more until it has struck each kind of transaction in and after each of its writes, and on both
+sides of COMMIT. The report lists the positions that were struck.
 
 If the program prints a line with the table and key of each row that it believes is committed, the drill also finds
 lost rows:

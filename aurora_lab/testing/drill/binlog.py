@@ -15,17 +15,20 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field
-from functools import cached_property, partial
+from functools import cached_property
+from itertools import takewhile
 from pathlib import Path
 from typing import Any
 
 import pymysql
+from pymysql.constants import CLIENT
 
 from aurora_lab.common.timeouts import load_factor, wait_until
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.dataplane.mysql.binlog import list_binlog_files
 from aurora_lab.emulator.runtime.mysql.binaries import ensure_mysql_binaries
 from aurora_lab.testing.cluster import JsonRows, MySqlCluster
+from aurora_lab.testing.drill.positions import Point, Target
 from aurora_lab.testing.drill.recorder import (
     MAX_COMPARED_ROWS,
     MAX_RECORDS,
@@ -40,6 +43,7 @@ from aurora_lab.testing.drill.recorder import (
     UniqueIndex,
     execute_on_writer,
 )
+from aurora_lab.testing.drill.stepping import Stepper, digest_statement
 from aurora_lab.testing.write_probe import PROBE_TIMEOUT_SECONDS, DrillProbe, ProbeSession, longest_gap
 
 SYSTEM_SCHEMAS = "('mysql', 'sys', 'performance_schema', 'information_schema')"
@@ -52,11 +56,6 @@ SELECT table_schema, table_name, index_name, column_name FROM information_schema
 WHERE NOT non_unique AND column_name IS NOT NULL AND table_schema NOT IN {SYSTEM_SCHEMAS}
 ORDER BY index_name <> 'PRIMARY'"""
 SESSIONS_SQL = "SELECT id FROM information_schema.processlist WHERE user = %s AND state LIKE %s"
-IN_TRANSACTION_SQL = """
-SELECT processlist_id FROM performance_schema.threads
-JOIN performance_schema.metadata_locks ON owner_thread_id = thread_id
-WHERE processlist_user = %s AND lock_status = 'GRANTED' AND lock_type = 'SHARED_WRITE'"""
-"""Selects sessions that have written but not yet committed."""
 UNCOMMITTED_TABLES_SQL = f"""
 SELECT DISTINCT object_schema, object_name FROM information_schema.innodb_trx
 JOIN performance_schema.threads ON processlist_id = trx_mysql_thread_id
@@ -71,17 +70,20 @@ STATEMENT_COUNTS_SQL = """
 SELECT digest_text, count_star - sum_errors FROM performance_schema.events_statements_summary_by_digest
 WHERE schema_name = %s
 UNION ALL SELECT sql_text, count_execute - sum_errors FROM performance_schema.prepared_statements_instances"""
-READ_LOCK_SQL = "FLUSH TABLES WITH READ LOCK"
 SET_SYNC_DELAY_SQL = "SET GLOBAL binlog_group_commit_sync_delay = %s"
 MAX_SYNC_DELAY_MICROSECONDS = 1_000_000
 FIRST_EVENT_POSITION = 4
 
 GTID_EVENT = re.compile(r"#\d{6} .*\tGTID\t.*\timmediate_commit_timestamp=(\d+)")
 QUERY_EVENT = re.compile(r"#\d{6} .*\tQuery\tthread_id=(\d+)")
+ROWS_QUERY_EVENT = re.compile(r"#\d{6} .*\tRows_query")
+"""The statement's text follows as comments. It is logged only with `binlog_rows_query_log_events`."""
+STATEMENT_END = re.compile(r"#\d{6} .* flags: STMT_END_F")
+EVENT_START = re.compile(r"# at \d+$")
 XID_EVENT = re.compile(r"#\d{6} .* end_log_pos (\d+) .*\tXid = ")
 TABLE_DDL_LINE = re.compile(r"(?!#).*\b(alter|drop|rename)\s+table\b", re.IGNORECASE)
 ROW_CHANGE_LINE = re.compile(r"### (INSERT|UPDATE|DELETE)(?: INTO| FROM)? `(.*)`\.`(.*)`$")
-COLUMN_VALUE_LINE = re.compile(r"###   @\d+=(.*)")
+COLUMN_VALUE_LINE = re.compile(r"###   @\d+=(.*?)(?: /\* [^']* is_null=\d \*/)?$")
 SIGNED_AND_UNSIGNED = re.compile(r"(-\d+) \((\d+)\)")
 """The binlog doesn't record whether a number is signed, so `mysqlbinlog` prints both values."""
 
@@ -98,6 +100,8 @@ class RowEvent:
     table: str
     before: list[str] = field(default_factory=list)
     after: list[str] = field(default_factory=list)
+    statement: int = 1
+    digest: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,11 +120,14 @@ class Transaction:
 
 
 def parse_transactions(lines: Iterable[str]) -> Iterator[Transaction]:
-    """Yield each complete transaction in the output of `mysqlbinlog --verbose`."""
+    """Yield each complete transaction in the output of `mysqlbinlog -vv`."""
     events: list[RowEvent] = []
     values: list[str] = []
     commit_timestamp = ""
     session = 0
+    statement = 0
+    digest = ""
+    lines = iter(lines)
     for line in lines:
         if match := COLUMN_VALUE_LINE.match(line):
             values.append(match[1])
@@ -136,11 +143,20 @@ def parse_transactions(lines: Iterable[str]) -> Iterator[Transaction]:
                     operation,
                     schema,
                     table,
+                    statement=statement or 1,
+                    digest=digest,
                 )
             )
+        elif ROWS_QUERY_EVENT.match(line):
+            text = takewhile(lambda line: not EVENT_START.match(line), lines)
+            digest = digest_statement("\n".join(line[2:] for line in text))
+        elif STATEMENT_END.match(line):  # a statement's rows are printed after the headers of all its events
+            statement += 1
         elif match := GTID_EVENT.match(line):
             commit_timestamp = match[1]
             events = []
+            statement = 0
+            digest = ""
         elif match := QUERY_EVENT.match(line):
             session = int(match[1])
         elif match := XID_EVENT.match(line):
@@ -176,7 +192,6 @@ class BinlogRecorder(Recorder):
         self._position = FIRST_EVENT_POSITION
         self._last_ddl_time = 0.0
         """The latest time at which a table's columns may have changed."""
-        self._interruption_count = 0
 
     def _query_writer(self, sql: str, *values: Any) -> JsonRows:
         return execute_on_writer(self._cluster, sql, *values)
@@ -190,9 +205,7 @@ class BinlogRecorder(Recorder):
     def start(self) -> None:
         self.stop()  # clean up after a drill that was killed
         self._query_writer(f"CREATE USER {RECORDER_USER} IDENTIFIED BY %s", self._password)
-        self._query_writer(
-            f"GRANT RELOAD, PROCESS, CONNECTION_ADMIN, SELECT, LOCK TABLES ON *.* TO {RECORDER_USER}"
-        )
+        self._query_writer(f"GRANT RELOAD, PROCESS, CONNECTION_ADMIN, SELECT ON *.* TO {RECORDER_USER}")
         # The binlog is in the volume, so its path survives a failover.
         ((basename,),) = self._query_writer("SELECT @@log_bin_basename")
         name, self._position, *_ = self._query_writer("SHOW BINARY LOGS")[-1]
@@ -217,7 +230,7 @@ class BinlogRecorder(Recorder):
             if file != self._file:
                 self._file = file
                 self._position = FIRST_EVENT_POSITION
-            options = ["--no-defaults", "--verbose", "--base64-output=decode-rows"]
+            options = ["--no-defaults", "-vv", "--base64-output=decode-rows"]
             command = [str(self._mysqlbinlog_path), *options, f"--start-position={self._position}", str(file)]
             # Ignore the exit code: mysqlbinlog fails on a last event that is still being written.
             result = subprocess.run(command, capture_output=True, check=False)
@@ -297,6 +310,8 @@ class BinlogRecorder(Recorder):
                 event.operation,
                 before,
                 after,
+                event.statement,
+                event.digest,
             )
 
         def fits_columns(event: RowEvent) -> bool:
@@ -404,7 +419,7 @@ class BinlogRecorder(Recorder):
 
     @contextmanager
     def withhold_commit_acks(
-        self, unacknowledged: set[str], seconds: float, table: str = "", skip: int = 0
+        self, unacknowledged: set[str], seconds: float, target: Target | None = None
     ) -> Iterator[None]:
         """Delay the binlog's group commit by a second.
 
@@ -421,7 +436,7 @@ class BinlogRecorder(Recorder):
             return waiting
 
         try:
-            with self._stop_before_write(table, skip, seconds) if table else nullcontext():
+            with self._hold(target) if target else nullcontext():
                 cluster.execute_as_admin(writer, SET_SYNC_DELAY_SQL, MAX_SYNC_DELAY_MICROSECONDS)
             wait_until(find_waiting_sessions, seconds)
             yield
@@ -432,60 +447,26 @@ class BinlogRecorder(Recorder):
         unacknowledged.update(last_by_session[session] for session in waiting & last_by_session.keys())
 
     @contextmanager
-    def _stop_before_write(self, table: str, skip: int, seconds: float) -> Iterator[None]:
-        """Lock a table, and wait until the program wants to write to it. Let `skip` transactions pass first."""
-        schema, _, table = table.rpartition(".")
-        schema = schema or self._cluster.login.database
-        relock = f"LOCK TABLES {_quote_identifier(schema)}.{_quote_identifier(table)} READ"
-        waiters = (self._cluster.login.user, "Waiting for % lock")
-        with closing(self._connect()) as connection, connection.cursor() as cursor:
-            with suppress(pymysql.OperationalError, pymysql.ProgrammingError):  # it is in use, or was dropped
-                cursor.execute("SET lock_wait_timeout = 1")
-                for _ in range(skip + 1):
-                    cursor.execute(relock, ())  # this first releases the previous lock
-                    if not wait_until(lambda: cursor.execute(SESSIONS_SQL, waiters), seconds):
-                        break
-            yield
+    def _hold(self, target: Target) -> Iterator[tuple[int, Point] | None]:
+        with (
+            closing(self._connect(client_flag=CLIENT.MULTI_STATEMENTS)) as connection,
+            Stepper(connection.cursor(), self._cluster.login.user, target).hold() as held,
+        ):
+            yield held
 
-    def interrupt_transaction(self) -> bool:
-        """Step the program through its writes with the global read lock, so that its COMMIT can't beat the KILL.
-
-        The calls aim at a COMMIT and at an earlier statement in turn, because each exposes other bugs.
-        """
-        user = self._cluster.login.user
-        targets = [
-            (SESSIONS_SQL, (user, "Waiting for commit lock")),
-            (IN_TRANSACTION_SQL, (user,)),
-            (SESSIONS_SQL, (user, "Waiting for % lock")),  # with autocommit
-        ][self._interruption_count % 2 :]
-        self._interruption_count += 1
-        with closing(self._connect()) as connection, connection.cursor() as cursor:
-
-            def kill_or_step(query: tuple[str, Sequence[str]]) -> bool:
-                if not cursor.execute(*query):
-                    cursor.execute("UNLOCK TABLES")
-                    cursor.execute(READ_LOCK_SQL)
-                    return False
-                sessions = set(cursor.fetchall())
-                for session in sessions:
-                    with suppress(pymysql.OperationalError):  # the session has just ended
-                        cursor.execute("KILL %s", session)
-                # KILL is asynchronous: a session that got the lock now could still commit.
-                wait_until(
-                    lambda: not cursor.execute(*query) or sessions.isdisjoint(cursor.fetchall()),
-                    TRANSACTION_WAIT_SECONDS,
-                )
-                return True
-
-            # The lock times out behind a long query, or a write that waits for a row lock.
-            with suppress(pymysql.OperationalError):
-                cursor.execute("SET lock_wait_timeout = 1")
-                cursor.execute(READ_LOCK_SQL)
-            for query in targets:
-                with suppress(pymysql.OperationalError):
-                    if wait_until(partial(kill_or_step, query), TRANSACTION_WAIT_SECONDS):
-                        return True
-            return False
+    def interrupt_transaction(self, target: Target) -> Point | None:
+        with self._hold(target) as held:
+            if held is None:
+                return None
+            session, point = held
+            with suppress(RegionError):  # the session has just ended
+                self._query_writer("KILL %s", session)
+            # KILL is asynchronous: a session that got the lock now could still commit.
+            wait_until(
+                lambda: [session] not in self._query_writer(SESSIONS_SQL, self._cluster.login.user, "%"),
+                TRANSACTION_WAIT_SECONDS,
+            )
+            return point
 
     def terminate_sessions(self) -> None:
         for (session_id,) in self._query_writer(SESSIONS_SQL, self._cluster.login.user, "%"):

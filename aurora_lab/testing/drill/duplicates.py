@@ -6,19 +6,31 @@ One of the first transactions after a fault is a duplicate if it repeats an effe
 - the commit was unacknowledged, and the transaction has a shape that never occurs without a fault.
 
 Anything else that looks like a retry is undecided, and left to `--check`. Finding nothing proves nothing.
+
+A transaction is partial if it has only some of the statements of one that the fault interrupted, and the program never
+runs just those without a fault.
 """
 
 from __future__ import annotations
 
+import re
 from collections import Counter, defaultdict, deque
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import accumulate, combinations
 
 from aurora_lab.testing.drill.lost_writes import ConfirmedKeys
+from aurora_lab.testing.drill.positions import Digests
 from aurora_lab.testing.drill.program import ConfirmedWrite
 from aurora_lab.testing.drill.recorder import MAX_COMPARED_ROWS, Recorder
-from aurora_lab.testing.drill.transactions import WHOLE_ROW, Effect, Kind, Transaction, group_transactions
+from aurora_lab.testing.drill.transactions import (
+    WHOLE_ROW,
+    Effect,
+    Kind,
+    Transaction,
+    group_transactions,
+    list_writes,
+)
 
 MIN_USUAL = 8
 """How many transactions must have a shape before it counts as usual."""
@@ -27,6 +39,7 @@ MIN_DISTINCT = 20
 MAX_REMEMBERED = 200
 MAX_TRANSACTION_SECONDS = 2.0
 """How far back to look for the first rows of a transaction."""
+WORD_WITH_DIGIT = re.compile(r"\S*\d\S*")
 
 
 @dataclass
@@ -53,9 +66,17 @@ class DuplicateDetector:
         self._baseline.clear()
 
     def examine(
-        self, since: float, begin: float, unacknowledged: Collection[str], confirmed: Iterable[ConfirmedWrite]
+        self,
+        since: float,
+        begin: float,
+        unacknowledged: Collection[str],
+        confirmed: Iterable[ConfirmedWrite],
+        interruption: tuple[float, Digests] | None = None,
     ) -> RepeatedWork:
-        """Compare the transactions since an injection at `begin` with those from `since` until then."""
+        """Compare the transactions since an injection at `begin` with those from `since` until then.
+
+        `interruption` has the time at which the fault ended a transaction, and that transaction's writes until then.
+        """
         rows = [*self._recorder.row_changes(since - MAX_TRANSACTION_SECONDS, begin, last=True)]
         if len(rows) == MAX_COMPARED_ROWS:  # a transaction without its first rows would seem to be partial
             since = max(since, rows[len(rows) // 2].at)
@@ -65,7 +86,11 @@ class DuplicateDetector:
         items = [item for item in group_transactions(rows, *schema) if item.at > since]
         count = sum(item.at <= begin for item in items)
         baseline = {item.id: item for item in (*self._baseline, *items[:count])}.values()
-        self._baseline = deque(baseline, MAX_REMEMBERED)
+        # One of each kind comes last, so that a rare kind isn't forgotten.
+        examples = dict.fromkeys({item.digests: item for item in baseline}.values())
+        self._baseline = deque(
+            [*(item for item in baseline if item not in examples), *examples], MAX_REMEMBERED
+        )
         waiting = [item for item in items if item.id in unacknowledged]
         pauses = {index: items[index].at - items[index - 1].at for index in range(max(1, count), len(items))}
         split = (
@@ -81,8 +106,13 @@ class DuplicateDetector:
         for commit in (*waiting, *last):
             if not search.find_duplicate(commit, is_unacknowledged=commit in waiting) and commit in waiting:
                 search.find_possible_retry(commit, items[split:])
-        for item in () if waiting or work.duplicates else first:  # if so, a partial one may be a retry
-            search.find_partial(item, items)
+        if interruption:
+            at, writes = interruption
+            after_fault = [item for item in items if item.rows[-1].at > at]
+            search.find_partial(after_fault, _find_wholes(baseline, writes), set())
+        elif not waiting and not work.duplicates:  # otherwise, a partial one may be a retry
+            survivors = {item.session for item in items[:split]}
+            search.find_partial(items[split:], _find_wholes(baseline, ()), survivors)
         work.out_of_step = _find_tables_out_of_step(items, count, len(items) - split)
         if work.out_of_step:
             work.undecided.append(
@@ -105,6 +135,7 @@ class _Search:
         self._first = first
         self._keys = keys
         self._shapes = Counter(item.shape for item in baseline)
+        self._statements = Counter(item.digests for item in baseline)
         self._rows = Counter(effect.row for item in baseline for effect in item.effects)
         self._values: defaultdict[tuple[Kind, str], Counter[str]] = defaultdict(Counter)
         for item in (*baseline, *later):
@@ -167,36 +198,52 @@ class _Search:
                 )
                 return
 
-    def find_partial(self, item: Transaction, items: Sequence[Transaction]) -> None:
-        """Record whether the first transaction of a session is only a part of a usual one."""
-        wholes = [shape for shape, count in self._shapes.items() if count >= MIN_USUAL and item.shape < shape]
-        # A delete may simply have found no row.
-        expected = {table for shape in wholes[:1] for table, operation, _ in shape if operation != "DELETE"}
-        omitted = sorted(expected - {row.table for row in item.rows})
-        opener = next(other for other in items if other.session == item.session)
-        if item is not opener or item.shape in self._shapes or not omitted:
-            return
-        elsewhere = {
-            value
-            for other in items
-            for it in other.effects
-            if it.kind[0] in omitted
-            for value in it.cells.values()
-        }
-        for effect in item.effects:
-            if not effect.change.after or self._has_new_value(effect, effect.cells.keys() - effect.generated):
-                continue  # other work, such as a cleanup or a log entry about the retry
-            is_orphan = any(
-                effect.cells[name] not in elsewhere
-                and len(self._values[effect.kind, name].keys() & elsewhere) >= MIN_USUAL
-                for name, value in effect.values.items()
-                if name not in effect.generated or isinstance(value, str)  # two sequences may run in step
-            )
-            if is_orphan or self._amounts(effect):
-                self.work.partial = omitted
-                self.work.partial_row = str(effect)
+    def find_partial(
+        self, items: Sequence[Transaction], wholes: Sequence[Transaction], survivors: Collection[int]
+    ) -> None:
+        """Record a transaction among the `items` after a fault that is only a part of one of the `wholes`.
+
+        It is certain if it is the first such work of its session, which isn't one of the fault's `survivors`.
+        """
+        digests = {digest for whole in wholes for digest in whole.digests}
+        related = [item for item in items if digests.intersection(item.digests)]
+        session_counts = Counter(item.session for item in related)
+        openers = {item.session: item for item in reversed(related) if item.session not in survivors}
+        later = {item.digests for item in related if openers.get(item.session) is not item}
+        may_be_retry = True
+        for item in related:
+            is_first = may_be_retry and openers.get(item.session) is item
+            # With a connection for each transaction, they would all be the first.
+            may_be_retry &= session_counts[item.session] > 1 or item.digests not in self._statements
+            if item.digests in self._statements:
+                continue
+            whole = next((it for it in wholes if Counter(item.digests) < Counter(it.digests)), None)
+            sizes = [count for usual, count in self._statements.items() if set(usual) == set(item.digests)]
+            if whole is None or len(sizes) > 1:  # the program's batches vary in size
+                continue
+            missing = Counter(whole.digests) - Counter(item.digests)
+            writes = [write for write in list_writes(whole.rows) if write.digest in missing]
+            tables = sorted({row.table for write in writes for row in write.rows})
+            may_be_usual = {item.digests, whole.digests} <= later or 0 < sum(sizes) < MIN_USUAL
+            if is_first and not may_be_usual and not all(map(self._is_other_work, item.effects)):
+                self.work.partial = tables
+                self.work.partial_row = str(item.effects[0])
                 return
-        self.work.undecided.append(f"It wrote {item.effects[0]} without its usual write to {omitted[0]}.")
+            if not self.work.undecided:
+                self.work.undecided.append(
+                    f"It wrote {item.effects[0]} without its usual write to {tables[0]}."
+                )
+
+    def _is_other_work(self, effect: Effect) -> bool:
+        """Return whether a row has a new value or a new wording, as a log entry about a retry has."""
+        for name in effect.values.keys() - effect.generated:
+            wordings = Counter(
+                WORD_WITH_DIGIT.sub("", text) for text in self._values[effect.kind, name].elements()
+            )
+            is_new_wording = WORD_WITH_DIGIT.sub("", effect.cells[name]) not in wordings
+            if self._has_new_value(effect, [name]) or (is_new_wording and 1 not in wordings.values()):
+                return True
+        return False
 
     def _is_new_work(self, item: Transaction, commit: Transaction) -> bool:
         """Return whether `item` has a key that a confirmed commit lacks. A retry would have only the commit's keys."""
@@ -239,6 +286,13 @@ class _Search:
             return set()
         fresh = {name for name in new.cells if (new.kind, name) in self._identifying}
         return shared & {*fresh, WHOLE_ROW} if new.differs_only_in(fresh, old) else set()
+
+
+def _find_wholes(baseline: Collection[Transaction], writes: Digests) -> list[Transaction]:
+    """Return a transaction of each kind that has the interrupted `writes`, or of each usual kind if there are none."""
+    counts = Counter(item.digests for item in baseline)
+    kinds = {item.digests: item for item in baseline if writes or counts[item.digests] >= MIN_USUAL}
+    return [item for kind, item in kinds.items() if Counter(writes) <= Counter(kind)]
 
 
 def _find_last_and_first(

@@ -17,6 +17,7 @@ from aurora_lab.testing.drill.output import (
 
 MAX_QUOTED_CHARACTERS = 240
 MAX_QUOTED_DUPLICATES = 3
+MAX_QUOTED_KINDS = 12
 STORES_TWICE = "stores twice"
 NODE_UNHANDLED_ERROR = "'error' event"
 CRASH_SIGNALS = (signal.SIGSEGV, signal.SIGILL, signal.SIGFPE)
@@ -29,6 +30,7 @@ UNFINISHED_WORK = "unfinished work"
 DNS_CACHING = "DNS caching"
 RECOVERY = "recovery"
 INVARIANTS = "invariants"
+POSITIONS = "positions"
 OTHER_WRITER_REASON = (
     "Another client writes to the database, and its writes count as the program's. Stop that client."
 )
@@ -71,6 +73,8 @@ class MistakeRule:
     """Returns the key of the example that fixes the mistake, or an empty string to use the mistake's name."""
     suggest_option: Callable[[Outcome], str] = lambda _outcome: ""
     """Returns a sentence about a command-line option, to follow the description."""
+    suggest_first: Callable[[Outcome], str] = lambda _outcome: ""
+    """The same, to come between the description's first line and its advice."""
 
 
 def explain_unchecked(outcome: Outcome) -> dict[str, str]:
@@ -80,6 +84,7 @@ def explain_unchecked(outcome: Outcome) -> dict[str, str]:
         LOST_ROWS: _explain_unchecked_rows(outcome),
         DUPLICATES: _explain_unchecked_duplicates(outcome),
         UNFINISHED_WORK: _explain_unfinished_work(outcome),
+        POSITIONS: _explain_positions(outcome),
         DNS_CACHING: _explain_cached_address(outcome),
     }
     if outcome.invariants_held + len(outcome.violations) < outcome.invariant_count:
@@ -101,10 +106,12 @@ def describe_findings(outcome: Outcome, *, suggests_options: bool = True) -> str
     """Describe the mistakes, or else the recovery. A notebook has no command-line options to suggest."""
     if outcome.skipped:
         return f"Skipped: {outcome.skipped}."
-    rules = [MISTAKES[name] for name in outcome.mistakes]
-    texts = [
-        rule.describe(outcome) + (rule.suggest_option(outcome) if suggests_options else "") for rule in rules
-    ]
+    texts = []
+    for rule in (MISTAKES[name] for name in outcome.mistakes):
+        text = rule.describe(outcome)
+        if suggests_options:
+            text = text.replace("\n", f"\n{rule.suggest_first(outcome)}", 1) + rule.suggest_option(outcome)
+        texts.append(text)
     return "\n".join(texts) or _describe_recovery(outcome)
 
 
@@ -128,6 +135,8 @@ def describe_fault_age(outcome: Outcome) -> str:
 def summarize(outcome: Outcome) -> str:
     """Return the findings, and their limits."""
     lines = [describe_findings(outcome), *list_warnings(outcome)]
+    if outcome.positions_struck:
+        lines.append(f"Positions struck:{_list_kinds(outcome.positions_struck)}")
     lines += [f"Not checked: {subject}. {reason}" for subject, reason in explain_unchecked(outcome).items()]
     if outcome.held_downtime and outcome.downtime > outcome.held_downtime + OUTAGE_SLACK_SECONDS:
         lines.append(
@@ -222,8 +231,13 @@ def _explain_unchecked_duplicates(outcome: Outcome) -> str:
         advice = "" if outcome.invariant_count else " Add a --check to find out whether the data is right."
         return outcome.undecided[0] + advice
     if outcome.is_retry_untested:
-        return "No commit was left unacknowledged, so there was none to retry. Try more --strikes."
+        return f"No commit was left unacknowledged, so there was none to retry.{_suggest_strikes(outcome)}"
     return ""
+
+
+def _suggest_strikes(outcome: Outcome) -> str:
+    """More faults don't help if a mistake has ended them, or if the drill has given up on a transaction."""
+    return "" if outcome.mistakes or outcome.positions_missed else " Try more --strikes."
 
 
 def _explain_unfinished_work(outcome: Outcome) -> str:
@@ -234,8 +248,33 @@ def _explain_unfinished_work(outcome: Outcome) -> str:
             "find what an unacknowledged attempt has claimed."
         )
     if outcome.untested_steps:
-        return f"No commit of `{outcome.untested_steps[0]}` was left unacknowledged. Try more --strikes."
+        return (
+            f"No commit of `{outcome.untested_steps[0]}` was left unacknowledged.{_suggest_strikes(outcome)}"
+        )
     return ""
+
+
+def _list_kinds(lines: list[str]) -> str:
+    more = f"\n- and {len(lines) - MAX_QUOTED_KINDS} more, which --json lists" * (
+        len(lines) > MAX_QUOTED_KINDS
+    )
+    return "".join(f"\n- {line}" for line in lines[:MAX_QUOTED_KINDS]) + more
+
+
+def _explain_positions(outcome: Outcome) -> str:
+    reasons = []
+    if outcome.positions_left:
+        reasons.append(
+            f"To strike these, too, use --only cut --strikes {outcome.strikes_needed}:"
+            f"{_list_kinds(outcome.positions_left)}"
+        )
+    if outcome.positions_missed:
+        reasons.append(
+            "The drill waited for these in vain. Did a fault stop that part of the program? If not, make it run the "
+            "transaction every few seconds, in one thread, and with synchronous commits:"
+            f"{_list_kinds(outcome.positions_missed)}"
+        )
+    return "\n".join(reasons)
 
 
 def _explain_cached_address(outcome: Outcome) -> str:
@@ -463,13 +502,22 @@ def _describe_duplicates(outcome: Outcome) -> str:
     )
 
 
+def _suggest_check(outcome: Outcome) -> str:
+    """The drill can't tell whose tables they are, and nobody can add a key to a library's transactions."""
+    if outcome.invariant_count:
+        return ""
+    return (
+        "If a library writes to these tables, or that write is meant to repeat, as a log of attempts is, add a --check "
+        "that says what must be true, and let it decide.\nIf your own code must not repeat it: "
+    )
+
+
 def _suggest_twice(outcome: Outcome) -> str:
     if outcome.invariant_count and not outcome.all_invariants_held:
         return ""
-    return (
-        "\nIf that write is meant to repeat, as a count of attempts is, let a --check decide, without --twice. "
-        f"--twice {max(outcome.duplicate_count, outcome.sessions_before)} would also allow real duplicates."
-    )
+    twice = max(outcome.duplicate_count, outcome.sessions_before)
+    advice = "If that write is meant to repeat, let the --check decide, without --twice. "
+    return f"\n{advice if outcome.invariant_count else ''}--twice {twice} would also allow real duplicates."
 
 
 def _describe_partial_transaction(outcome: Outcome) -> str:
@@ -555,6 +603,7 @@ MISTAKES = {
         ),
         _describe_duplicates,
         suggest_option=_suggest_twice,
+        suggest_first=_suggest_check,
     ),
     "stores a part": MistakeRule(lambda outcome, _: bool(outcome.partial), _describe_partial_transaction),
     "violates an invariant": MistakeRule(lambda outcome, _: bool(outcome.violations), _describe_violations),

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from aurora_lab.common.home import Home
 from aurora_lab.emulator.client import client
 from aurora_lab.testing.cluster import MYSQL, ProgramCluster
+from aurora_lab.testing.drill.positions import Point, Target
 from aurora_lab.testing.drill.recorder import TRANSACTION_WAIT_SECONDS, Recorder
 
 FAULT_HOLD_SECONDS = 3.0
@@ -49,14 +50,15 @@ class IncidentContext:
     rng: random.Random
     loses_acks: bool = False
     """Whether the fault should strike while a commit is stored, but not yet acknowledged."""
-    table: str = ""
-    """The table that this commit should have written, if it matters."""
+    target: Target | None = None
+    """The position for `loses_acks` or `loses_commit`, if the program's transactions are known."""
     write_interval: float = 0.0
     """The longest time between two of the program's writes, in seconds."""
-    skip: int = 0
-    """The number of transactions on `table` to let pass before that commit."""
     loses_commit: bool = False
-    """Whether the fault should strike between a write and its COMMIT, which is then never stored."""
+    """Whether the fault should strike a transaction before its commit, so that it is never stored."""
+    interrupted: Point | None = None
+    """The point of `target` at which it did."""
+    interrupted_at: float = 0.0
     unacknowledged: set[str] = field(default_factory=set)
     """Transactions that were stored but not acknowledged to the program."""
     lost_rows: list[str] = field(default_factory=list)
@@ -76,15 +78,20 @@ class IncidentContext:
     @contextmanager
     def during_commit(self) -> Iterator[None]:
         """The context in which to inject the fault. It needs `loses_acks` or `loses_commit` to act."""
-        if self.loses_commit:
-            self.recorder.interrupt_transaction()
+        if self.loses_commit and self.target:
+            self.interrupted = self.recorder.interrupt_transaction(self.target)
+            self.interrupted_at = time.time()
         seconds = TRANSACTION_WAIT_SECONDS + self.write_interval
+        # Aiming takes time, and the next commit of a program with one kind of transaction is the right one.
+        target = self.target if self.target and (self.target.skip or len(self.target.all_kinds) > 1) else None
         with (
-            self.recorder.withhold_commit_acks(self.unacknowledged, seconds, self.table, self.skip)
+            self.recorder.withhold_commit_acks(self.unacknowledged, seconds, target)
             if self.loses_acks
             else nullcontext()
         ):
             self.struck_at = time.time()
+            # The wait for a rare transaction isn't a part of the incident.
+            self.started_at = max(self.started_at, self.struck_at - 2 * seconds)
             yield
 
     def has_reader_session(self) -> bool:
@@ -123,7 +130,9 @@ class Incident:
     lost_ack_injections: range = range(0)
     """The injections, counted from 0, that strike while a commit is stored, but not yet acknowledged."""
     lost_commit_injections: range = range(0)
-    """The injections that strike just before a COMMIT. The rest strike at any moment."""
+    """The injections that strike a transaction before its commit. The rest strike at any moment."""
+    covers_positions: bool = False
+    """Whether the incident is repeated until it has struck each position of each kind of transaction."""
     default_downtime: float | None = None
     """How long the outage is held without `--downtime`, or None if that option doesn't apply to this incident."""
 
@@ -160,12 +169,13 @@ def _crash_writer(context: IncidentContext) -> Iterator[None]:
 
 
 def _cut_connection(context: IncidentContext) -> Iterator[None]:
-    if context.loses_acks:
-        _force_reconnect(context)
-    elif not context.recorder.interrupt_transaction():
+    if not (context.loses_acks or context.target):
         raise UnsupportedIncidentError(
             "the program writes so rarely that the drill couldn't interrupt any of its writes"
         )
+    with context.during_commit():
+        if context.interrupted is None:
+            context.recorder.terminate_sessions()
     yield
 
 
@@ -347,6 +357,8 @@ INCIDENTS = (
         "a connection broke in the middle of a transaction",
         _cut_connection,
         lost_ack_injections=ODD_INJECTIONS,
+        lost_commit_injections=EVEN_INJECTIONS,
+        covers_positions=True,
     ),
     Incident(
         "old-names",

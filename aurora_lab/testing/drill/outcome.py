@@ -156,6 +156,14 @@ class Outcome:
     """The longest time that the drill waited until an invariant held."""
     fault_age_seconds: float = 0.0
     """How long the incident's newest fault had been over when the invariants were last checked."""
+    positions_struck: list[str] = field(default_factory=list)
+    """For each kind of transaction, a line with its writes and the positions at which a fault struck it."""
+    positions_left: list[str] = field(default_factory=list)
+    """The same for the positions that `cut` had no injections left for."""
+    strikes_needed: int = 0
+    """The `--strikes` with which `cut` gets to those."""
+    positions_missed: list[str] = field(default_factory=list)
+    """The same for the positions at which `cut` waited in vain."""
 
     @property
     def all_invariants_held(self) -> bool:

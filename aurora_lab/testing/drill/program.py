@@ -10,7 +10,7 @@ import subprocess
 import threading
 import time
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO
@@ -133,13 +133,26 @@ class ProgramUnderTest:
             if at > since and not CONFIRMATION_PATTERN.search(line)
         ]
 
+    @contextlib.contextmanager
+    def pause(self) -> Iterator[None]:
+        """Suspend the program's process group while the block runs."""
+        try:
+            self._send_signal(signal.SIGSTOP)
+            yield
+        finally:
+            self._send_signal(signal.SIGCONT)
+
+    def _send_signal(self, signum: int) -> None:
+        if self._process is not None:
+            with contextlib.suppress(ProcessLookupError, PermissionError):
+                os.killpg(self._process.pid, signum)
+
     def stop(self) -> None:
         """Stop the program's process group with SIGTERM, then SIGKILL."""
         if self._process is None:
             return
         for signum in (signal.SIGTERM, signal.SIGKILL):
-            with contextlib.suppress(ProcessLookupError, PermissionError):
-                os.killpg(self._process.pid, signum)
+            self._send_signal(signum)
             with contextlib.suppress(subprocess.TimeoutExpired):
                 self._process.wait(STOP_TIMEOUT_SECONDS)
         if self._reader is not None:

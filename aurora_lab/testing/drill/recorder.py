@@ -13,6 +13,7 @@ from contextlib import AbstractContextManager
 from typing import Any, NamedTuple, Protocol
 
 from aurora_lab.testing.cluster import JsonRows, Login
+from aurora_lab.testing.drill.positions import Point, Target
 from aurora_lab.testing.write_probe import DrillProbe
 
 RowValues = dict[str, Any]
@@ -49,6 +50,10 @@ class RowChange(NamedTuple):
     operation: str
     before: RowValues
     after: RowValues
+    statement: int = 1
+    """The number of the statement among the transaction's writes."""
+    digest: str = ""
+    """Identifies the statement's text, if that is known."""
 
     def describe(self, key: Collection[str], columns: Collection[str]) -> str:
         """Quote the row by its table, its `key`, and what was written to `columns`."""
@@ -185,19 +190,19 @@ class Recorder(ABC):
 
     @abstractmethod
     def withhold_commit_acks(
-        self, unacknowledged: set[str], seconds: float, table: str = "", skip: int = 0
+        self, unacknowledged: set[str], seconds: float, target: Target | None = None
     ) -> AbstractContextManager[None]:
         """Return a context in which commits are stored but not acknowledged.
 
-        It begins once a commit is waiting, or after `seconds`. With `table`, it aims at a transaction that writes to
-        that table, after letting `skip` of them pass. When it exits, `unacknowledged` contains the waiting ones.
+        It begins once a commit is waiting, or after `seconds`. With `target`, it first waits for that transaction.
+        When it exits, `unacknowledged` contains the waiting ones.
         """
 
     @abstractmethod
-    def interrupt_transaction(self) -> bool:
-        """Terminate a session between its write and its commit, or during the write if it uses autocommit.
+    def interrupt_transaction(self, target: Target) -> Point | None:
+        """Terminate a session at a position before its commit. Return the point, or None if no session got there.
 
-        Return whether such a session was found.
+        If the commit follows a write without another request, the point after that write is BEFORE_COMMIT.
         """
 
     @abstractmethod

@@ -13,7 +13,11 @@ CREATE TABLE {schema}.lab_drill_notes (
     operation text NOT NULL,
     -- Not jsonb, which can't take everything that a program may store in a column of type json.
     before json,
-    after json
+    after json,
+    -- The number of the statement among the transaction's writes, and what identifies its text.
+    statement int NOT NULL,
+    digest text NOT NULL,
+    is_first boolean NOT NULL
 );
 CREATE INDEX ON {schema}.lab_drill_notes (at);
 -- A publication FOR ALL TABLES includes this table, so updates and deletes need a replica identity.
@@ -36,18 +40,67 @@ CREATE INDEX ON {schema}.lab_drill_names (relation);
 
 -- A row of a partition is one of the partitioned table, wherever it is moved.
 CREATE VIEW {schema}.lab_drill_writes AS
-SELECT at, transaction, session, name AS place, operation, before, after, qualified_name
+SELECT at, transaction, session, name AS place, operation, before, after, qualified_name, statement, digest
 FROM {schema}.lab_drill_notes LEFT JOIN (
     SELECT DISTINCT ON (relation) relation, name, qualified_name FROM {schema}.lab_drill_names
     ORDER BY relation, height DESC, at DESC
 ) AS names USING (relation);
 
-CREATE FUNCTION {schema}.lab_drill_note() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog AS $$
+-- The drill holds a transaction at a position (positions.py) by taking the advisory lock that it waits for here. A table
+-- of positions would be a part of the program's snapshots.
+CREATE FUNCTION {schema}.lab_drill_pass(writes text, point int) RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog AS $$
 BEGIN
-    INSERT INTO {schema}.lab_drill_notes (relation, operation, before, after)
-    VALUES (TG_RELID, TG_OP, to_json(OLD), to_json(NEW));
+    PERFORM pg_advisory_lock_shared(hashtext(writes), point), pg_advisory_unlock_shared(hashtext(writes), point);
+END $$;
+
+-- A statement's distinct words, so that neither its values nor the length of a list of them matter.
+CREATE FUNCTION {schema}.lab_drill_words(query text) RETURNS text LANGUAGE plpgsql SET search_path = pg_catalog AS $$
+BEGIN
+    query := regexp_replace(lower(query), $re$/\*(?:[^*]|\*[^/])*\*/|--[^\n]*|'[^']*'|-?\m\d[\w.]*$re$, ' ', 'g');
+    RETURN (
+        SELECT string_agg(DISTINCT word, ' ') FROM regexp_split_to_table(query, '[^\w+-]+') AS word
+        WHERE word NOT IN ('', 'null', 'true', 'false')
+    );
+END $$;
+
+-- The settings lab_drill.* last for a transaction. A rollback to a savepoint undoes them together with the notes.
+CREATE FUNCTION {schema}.lab_drill_note() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog AS $$
+DECLARE
+    old_row json := to_json(OLD);
+    new_row json := to_json(NEW);
+    started text := extract(epoch FROM statement_timestamp());
+    latest text[] := string_to_array(current_setting('lab_drill.statement', true), ' ');  -- start, number, digest
+    is_first boolean := latest[1] IS DISTINCT FROM started;
+    writes text;
+    state text;
+BEGIN
+    IF is_first THEN
+        IF TG_OP = 'UPDATE' THEN  -- a queue may claim and finish a job with one statement
+            state := substring(new_row::text FROM '"stat(?:e|us)":("[a-zA-Z_]+"|[0-9][,}])');
+            state := nullif(state, substring(old_row::text FROM '"stat(?:e|us)":("[a-zA-Z_]+"|[0-9][,}])'));
+        END IF;
+        latest := ARRAY[started, (coalesce(latest[2], '0')::int + 1)::text,
+                        to_hex(hashtextextended(concat({schema}.lab_drill_words(current_query()), state), 0))];
+        PERFORM set_config('lab_drill.statement', array_to_string(latest, ' '), true);
+        writes := coalesce(current_setting('lab_drill.writes', true), '');
+        PERFORM {schema}.lab_drill_pass(writes, 1);
+        IF cardinality(array_positions(string_to_array(writes, ' '), latest[3])) < 3 THEN
+            PERFORM {schema}.lab_drill_pass(set_config('lab_drill.writes', ltrim(writes || ' ' || latest[3]), true), 0);
+        END IF;
+    END IF;
+    INSERT INTO {schema}.lab_drill_notes (relation, operation, before, after, statement, digest, is_first)
+    VALUES (TG_RELID, TG_OP, old_row, new_row, latest[2]::int, latest[3], is_first);
     RETURN NULL;
 END $$;
+
+CREATE FUNCTION {schema}.lab_drill_commit() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog AS $$
+BEGIN
+    PERFORM {schema}.lab_drill_pass(current_setting('lab_drill.writes', true), 2);
+    RETURN NULL;
+END $$;
+CREATE CONSTRAINT TRIGGER aurora_lab_drill_commit AFTER INSERT ON {schema}.lab_drill_notes INITIALLY DEFERRED
+FOR EACH ROW WHEN (NEW.is_first) EXECUTE FUNCTION {schema}.lab_drill_commit();
+ALTER TABLE {schema}.lab_drill_notes ENABLE ALWAYS TRIGGER aurora_lab_drill_commit;
 
 -- Watches those of the tables that are the program's, and learns their names. The triggers fire always: a program may
 -- switch its triggers off for a while. Only the administrator's writes are left out, since a blue/green deployment repeats
@@ -72,7 +125,7 @@ BEGIN
     END LOOP;
     IF (SELECT rolsuper FROM pg_roles WHERE rolname = current_user) THEN
         UPDATE pg_trigger SET tgisinternal = true  -- see hidden.sql
-        WHERE tgname = 'zz_aurora_lab_drill' AND NOT tgisinternal;
+        WHERE tgname IN ('zz_aurora_lab_drill', 'aurora_lab_drill_commit') AND NOT tgisinternal;
     END IF;
 
     INSERT INTO {schema}.lab_drill_names (relation, name, qualified_name, height)
@@ -115,30 +168,7 @@ BEGIN
     END LOOP;
 END $$;
 
--- Ends a session of the program between a write and its commit. Returns whether there was one within `seconds`.
--- The COMMIT can beat the signal. Then it tries again, as long as there is time.
-CREATE FUNCTION {schema}.lab_drill_cut(program name, seconds float) RETURNS boolean LANGUAGE plpgsql SET search_path = pg_catalog AS $$
-DECLARE
-    until timestamptz := clock_timestamp() + make_interval(secs => seconds);
-    hit text[];
-    has_hit boolean := false;
-BEGIN
-    WHILE clock_timestamp() < until LOOP
-        PERFORM pg_stat_clear_snapshot();
-        SELECT array_agg(backend_xid::text) FILTER (WHERE pg_terminate_backend(pid)) INTO hit FROM pg_stat_activity
-        WHERE usename = program AND state = 'idle in transaction' AND backend_xid IS NOT NULL;
-        CONTINUE WHEN hit IS NULL;
-        IF NOT has_hit THEN until := clock_timestamp() + make_interval(secs => seconds); END IF;
-        has_hit := true;
-        WHILE pg_xact_status(hit[1]::xid8) = 'in progress' AND clock_timestamp() < until LOOP
-            PERFORM pg_sleep(0.005);
-        END LOOP;
-        EXIT WHEN pg_xact_status(hit[1]::xid8) IS DISTINCT FROM 'committed';
-    END LOOP;
-    RETURN has_hit;
-END $$;
-
--- The same for a program without such transactions: locks its tables for a moment, and ends who waits to write.
+-- Locks the program's tables for a moment, and ends who waits to write. Returns whether there was one within `seconds`.
 CREATE FUNCTION {schema}.lab_drill_cut_writing(program name, seconds float) RETURNS boolean LANGUAGE plpgsql SET search_path = pg_catalog AS $$
 DECLARE
     until timestamptz := clock_timestamp() + make_interval(secs => seconds);
@@ -154,17 +184,6 @@ BEGIN
         IF FOUND THEN RETURN true; END IF;
     END LOOP;
     RETURN false;
-END $$;
-
--- Makes the program wait before its next write to a table, until the caller's transaction ends.
-CREATE FUNCTION {schema}.lab_drill_lock(place text) RETURNS void LANGUAGE plpgsql SECURITY DEFINER
-SET search_path = pg_catalog SET lock_timeout = '1s' AS $$
-DECLARE watched regclass;
-BEGIN
-    IF session_user <> 'aurora_lab_drill' THEN RETURN; END IF;  -- a REVOKE would show in pg_dump
-    FOR watched IN SELECT DISTINCT oid FROM {schema}.lab_drill_names JOIN pg_class ON oid = relation WHERE qualified_name = place LOOP
-        EXECUTE format('LOCK TABLE %s IN SHARE MODE', watched);
-    END LOOP;
 END $$;
 
 CREATE ROLE aurora_lab_drill LOGIN PASSWORD '{password}';

@@ -7,10 +7,12 @@ from collections.abc import Sequence
 from aurora_lab.testing.drill.outcome import Outcome
 
 MAX_EXTRA_INJECTIONS = 20
-"""The limit on additional injections for a program that keeps losing connections."""
+"""The limit on additional injections for a program that keeps losing connections, or has positions left."""
 
 
-def needs_another_injection(outcomes: Sequence[Outcome], repeats: int) -> bool:
+def needs_another_injection(
+    outcomes: Sequence[Outcome], repeats: int, *, has_positions_left: bool = False
+) -> bool:
     """Return whether to inject an incident again, given the outcomes so far.
 
     An incident is repeated until the program makes a mistake, or has survived `repeats` injections in a row without
@@ -23,7 +25,7 @@ def needs_another_injection(outcomes: Sequence[Outcome], repeats: int) -> bool:
         return False
     session_counts = [outcomes[0].sessions_before, *(outcome.sessions_after for outcome in outcomes)]
     last_loss = session_counts.index(min(session_counts)) if session_counts[-1] < session_counts[0] else 0
-    return len(outcomes) - last_loss < repeats
+    return has_positions_left or len(outcomes) - last_loss < repeats
 
 
 def merge_outcomes(outcomes: Sequence[Outcome]) -> Outcome:

@@ -84,6 +84,13 @@ def describe_conditions(outcomes: Sequence[Outcome], downtime: float | None) -> 
             f"Not checked: {DNS_CACHING}. On this machine, the drill can't see whether the program resolves the "
             "endpoint again. On AWS, its IP address changes in a failover."
         )
+    if any(outcome.positions_struck and outcome.passed for outcome in tried):
+        hint = (
+            ""
+            if any(outcome.strikes_needed or outcome.mistakes for outcome in tried)
+            else " To strike them all, add --only cut."
+        )
+        sentences.append(f"A ✓ covers only the positions that its incident lists as struck.{hint}")
     if not tried[0].invariant_count:
         sentences.append(
             "Not checked: your data's own rules. The search can miss duplicates, so add a query such as "

@@ -6,6 +6,7 @@ import random
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, closing, nullcontext, suppress
+from dataclasses import replace
 
 import psycopg
 import pymysql
@@ -42,6 +43,7 @@ from aurora_lab.testing.drill.output import (
     lines_before_exit,
     output_excerpt,
 )
+from aurora_lab.testing.drill.positions import Point
 from aurora_lab.testing.drill.program import ProgramUnderTest
 from aurora_lab.testing.drill.reads import ReadMonitor
 from aurora_lab.testing.drill.recorder_factory import create_recorder
@@ -125,8 +127,6 @@ class Drill:
         self._has_other_writer = False
         self._quiet_seconds = QUIET_SECONDS
         """How long a shared database must go without a write before the program starts."""
-        self._lost_ack_count = 0
-        """The number of injections during a commit. Each aims at another table or step than the one before."""
         self._invariants = InvariantChecker(cluster, invariants, limits)
         self._recorder = create_recorder(cluster)
         self._analyzer = WriteAnalyzer(self._recorder, program, keeps_history=bool(history_table))
@@ -203,10 +203,14 @@ class Drill:
         if reason := self._skip_reasons.get(incident.name):
             return Outcome(incident.name, incident.description, skipped=reason)
         outcomes: list[Outcome] = []
-        self._analyzer.unfinished_work.begin_incident()
+        self._analyzer.begin_incident()
         try:
             try:
-                while needs_another_injection(outcomes, 1 if incident.is_permanent else self._repeats):
+                while needs_another_injection(
+                    outcomes,
+                    1 if incident.is_permanent else self._repeats,
+                    has_positions_left=incident.covers_positions and self._has_positions_left(),
+                ):
                     outcomes.append(self._inject_and_measure(incident, len(outcomes), probe))
                     self._invariants.verify(outcomes[-1], f"after fault {len(outcomes)} of {incident.name}")
                     record_mistakes(outcomes[-1], self._limits)
@@ -218,8 +222,7 @@ class Drill:
                 self._progress("waiting for late retries")
                 self._invariants.verify_late_retries(worst)
                 record_mistakes(worst, self._limits)
-            if incident.lost_ack_injections:
-                worst.untested_steps = self._analyzer.unfinished_work.untested_steps
+            self._record_positions(incident, worst)
             if self._repeats > 1 and worst.has_fewer_sessions and not worst.mistakes:
                 self._detect_lost_workers(
                     worst, sum(outcomes[0].transactions[:BASELINE_BUCKETS]) / STEADY_SECONDS, probe
@@ -233,6 +236,22 @@ class Drill:
             )
             return Outcome(incident.name, incident.description, skipped=failure, went_wrong=True)
         return worst
+
+    def _has_positions_left(self) -> bool:
+        coverage = self._analyzer.coverage
+        return bool(coverage.left or coverage.find_commits(self._analyzer.unfinished_work.untested_steps))
+
+    def _record_positions(self, incident: Incident, outcome: Outcome) -> None:
+        coverage = self._analyzer.coverage
+        outcome.positions_struck = coverage.describe(coverage.struck)
+        if outcome.mistakes:  # the first one ends the repetitions
+            return
+        if incident.lost_ack_injections:
+            outcome.untested_steps = self._analyzer.unfinished_work.untested_steps
+        if incident.covers_positions:
+            outcome.positions_left = coverage.describe(coverage.left)
+            outcome.positions_missed = coverage.describe(coverage.missed)
+            outcome.strikes_needed = outcome.strikes + len(coverage.left)
 
     def _inject_and_measure(self, incident: Incident, number: int, probe: DrillProbe) -> Outcome:
         """Inject an incident once. May raise `UnsupportedIncidentError` or one of `INFRASTRUCTURE_ERRORS`."""
@@ -382,14 +401,18 @@ class Drill:
         context = IncidentContext(self._cluster, self._recorder, self._rng, write_interval=write_interval)
         context.loses_commit = number in incident.lost_commit_injections
         context.loses_acks = number in incident.lost_ack_injections and not context.loses_commit
-        if context.loses_acks:
-            # A program spends most of its time between two jobs, so the next commit is nearly always a job's first.
-            tables = self._recorder.steadily_written_tables(baseline_start, time.time())
-            count_steps = self._analyzer.unfinished_work.count_steps
-            targets = sorted((skip, table) for table in tables for skip in range(count_steps(table)))
-            if len(targets) > 1:
-                context.skip, context.table = targets[self._lost_ack_count % len(targets)]
-            self._lost_ack_count += 1
+        self._analyzer.learn_transactions(baseline_start, write_interval)
+        if (context.loses_acks or context.loses_commit) and (
+            target := self._analyzer.coverage.choose(
+                self._analyzer.unfinished_work.untested_steps,
+                write_interval,
+                loses_ack=context.loses_acks,
+                covers_all=incident.covers_positions,
+            )
+        ):
+            context.target = replace(target, pause_program=self._program.pause)
+            context.loses_acks = target.position.point == Point.AFTER_COMMIT
+            context.loses_commit = not context.loses_acks
         context.mark_start()
         return context
 

@@ -7,8 +7,10 @@ from collections import Counter
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Any
+from itertools import groupby
+from typing import Any, NamedTuple
 
+from aurora_lab.testing.drill.positions import Digests
 from aurora_lab.testing.drill.recorder import RowChange, RowValues, TableColumn, UniqueIndex
 
 UNIX_TIME_SCALES = (1, 1e3, 1e6, 1e9)
@@ -20,6 +22,22 @@ RowId = tuple[str, str]
 """A table, and the primary key of one of its rows as text."""
 Kind = tuple[str, str, tuple[str, ...]]
 """A table, an operation and, for an update, the columns that it changes."""
+
+
+class Write(NamedTuple):
+    """A statement that changed rows."""
+
+    digest: str
+    rows: list[RowChange]
+
+    @property
+    def label(self) -> str:
+        """Name the operations and tables and, for the first row of an update, the changed columns."""
+        labels: dict[tuple[str, str], str] = {}
+        for row in self.rows:
+            changed = [name for name, value in row.after.items() if row.before.get(name, value) != value]
+            labels.setdefault((row.operation, row.table), f" ({', '.join(changed)})" if changed else "")
+        return " + ".join(f"{operation} {table}{columns}" for (operation, table), columns in labels.items())
 
 
 @dataclass(frozen=True, eq=False)
@@ -79,14 +97,29 @@ class Transaction:
     def shape(self) -> frozenset[Kind]:
         return frozenset(effect.kind for effect in self.effects)
 
+    @cached_property
+    def digests(self) -> Digests:
+        return tuple(write.digest for write in list_writes(self.rows))
+
+
+def list_writes(rows: Sequence[RowChange]) -> list[Write]:
+    """Return a transaction's writes. If a statement's text isn't known, its operation and table stand for it."""
+    statements = groupby(rows, lambda row: (row.statement, row.digest or f"{row.operation} {row.table}"))
+    return [Write(digest, list(changes)) for (_, digest), changes in statements]
+
+
+def group_rows(rows: Sequence[RowChange]) -> dict[str, list[RowChange]]:
+    """Return the rows of each transaction."""
+    rows_by_transaction: dict[str, list[RowChange]] = {}
+    for row in rows:
+        rows_by_transaction.setdefault(row.transaction, []).append(row)
+    return rows_by_transaction
+
 
 def group_transactions(
     rows: Sequence[RowChange], volatile: Collection[TableColumn], unique_indexes: Sequence[UniqueIndex]
 ) -> list[Transaction]:
     """Return the transactions that have a net effect, in the order of their first rows."""
-    rows_by_transaction: dict[str, list[RowChange]] = {}
-    for row in rows:
-        rows_by_transaction.setdefault(row.transaction, []).append(row)
     primary_keys = dict(reversed(unique_indexes))
     # The parts of a compound key are data, such as a line's number.
     volatile = set(volatile) - {
@@ -94,7 +127,7 @@ def group_transactions(
     }
     generated = {table: {name for owner, name in volatile if owner == table} for table, _ in volatile}
     transactions = []
-    for transaction, changes in rows_by_transaction.items():
+    for transaction, changes in group_rows(rows).items():
         net = [
             _to_effect(row, primary_keys.get(row.table, []), generated.get(row.table, set()))
             for row in _merge_changes(changes, primary_keys)

@@ -22,12 +22,12 @@ from typing import Any
 
 import psycopg
 from psycopg.conninfo import make_conninfo
-from psycopg.errors import InsufficientPrivilege, LockNotAvailable
-from psycopg.sql import SQL
+from psycopg.errors import InsufficientPrivilege
 
 from aurora_lab.common.timeouts import wait_or_raise, wait_until
 from aurora_lab.emulator.client import client
 from aurora_lab.testing.cluster import JsonRows, ProgramCluster
+from aurora_lab.testing.drill.positions import Point, Target
 from aurora_lab.testing.drill.recorder import (
     MAX_COMPARED_ROWS,
     MAX_RECORDS,
@@ -81,8 +81,6 @@ NODES_TO_PAUSE = ("a1", "b1", "c1")
 """One storage node in each AZ. Without these three, no commit reaches its quorum."""
 OTHER_COMMITS_SECONDS = 0.2
 """Once a commit is waiting for its quorum, how long the program's other workers have to reach theirs."""
-SESSION_SEARCH_SECONDS = 0.5
-"""How long the database looks for a session to terminate before it lets the other sessions continue."""
 ADMIN_DATABASE = "rdsadmin"
 """Programs can't connect to this database, and its pg_stat_statements view covers all databases."""
 
@@ -115,14 +113,15 @@ SESSION_COUNTS_SQL = """
 SELECT count(DISTINCT transaction) FROM aurora_lab_drill.writes
 WHERE at BETWEEN to_timestamp(%s) AND to_timestamp(%s) GROUP BY session"""
 ROWS_SQL = f"""
-SELECT transaction::text, session, extract(epoch FROM at)::float, qualified_name, operation, before, after
+SELECT transaction::text, session, extract(epoch FROM at)::float, qualified_name, operation, before, after,
+    statement, digest
 FROM aurora_lab_drill.writes WHERE at > to_timestamp(%s) AND at <= to_timestamp(%s::float)
 ORDER BY at {{order}} LIMIT {MAX_COMPARED_ROWS}"""
 PRUNE_SQL = f"""
 WITH forgotten AS (
     DELETE FROM aurora_lab_drill.notes WHERE (SELECT count(*) FROM aurora_lab_drill.notes) > {MAX_RECORDS} RETURNING 1
 )
-SELECT FROM forgotten LIMIT 1"""
+SELECT 1 FROM forgotten LIMIT 1"""
 UNACKNOWLEDGED_COMMITS_SQL = """
 SELECT backend_xid::text FROM pg_stat_activity
 WHERE wait_event = 'SyncRep' AND usename <> 'aurora_lab_drill' AND backend_xid IS NOT NULL"""
@@ -132,7 +131,15 @@ FROM pg_stat_activity JOIN pg_locks USING (pid) JOIN aurora_lab_drill.names USIN
 WHERE usename = %s AND datname = current_database() AND backend_xid IS NOT NULL AND mode = 'RowExclusiveLock'
   AND state <> 'idle in transaction (aborted)' AND wait_event_type IS DISTINCT FROM 'Lock'
   AND xact_start < now() - interval '{OPEN_TRANSACTION_SECONDS} s' ORDER BY 1"""
-LOCK_WAITERS_SQL = "SELECT FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY (pg_blocking_pids(pid))"
+LOCK_SQL = "SELECT pg_advisory_lock(hashtext(%(writes)s), %(point)s)"
+UNLOCK_SQL = "SELECT pg_advisory_unlock(hashtext(%(writes)s), %(point)s)"
+RELOCK_SQL = f"{UNLOCK_SQL}, {LOCK_SQL.removeprefix('SELECT ')}"
+"""A single request, so that only the transactions that are already waiting get in between."""
+LOCK_WAITERS_SQL = """
+SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND NOT granted
+AND classid = hashtext(%(writes)s)::oid AND objid = %(point)s::int::oid"""
+HAS_STOPPED_SQL = """
+SELECT 1 FROM pg_stat_activity WHERE pid = %s AND (wait_event_type = 'Client' OR pg_blocking_pids(pid) <> '{}')"""
 VOLATILE_COLUMNS_SQL = """
 SELECT name, attname::text
 FROM pg_class JOIN pg_attribute ON pg_class.oid = attrelid, aurora_lab_drill.qualify(relnamespace, relname) AS name
@@ -334,8 +341,10 @@ class TriggerRecorder(Recorder):
         # JSON has no infinity, so the end is sent as text.
         rows = self._query_writer(ROWS_SQL.format(order="DESC" if last else "ASC"), begin, str(end))
         return [
-            RowChange(transaction, session, at, table, operation, before or {}, after or {})
-            for transaction, session, at, table, operation, before, after in (rows[::-1] if last else rows)
+            RowChange(transaction, session, at, table, operation, before or {}, after or {}, *write)
+            for transaction, session, at, table, operation, before, after, *write in (
+                rows[::-1] if last else rows
+            )
         ]
 
     def volatile_columns(self, tables: list[str]) -> set[TableColumn]:
@@ -383,7 +392,7 @@ class TriggerRecorder(Recorder):
 
     @contextmanager
     def withhold_commit_acks(
-        self, unacknowledged: set[str], seconds: float, table: str = "", skip: int = 0
+        self, unacknowledged: set[str], seconds: float, target: Target | None = None
     ) -> Iterator[None]:
         """Pause three storage nodes. Commits then reach only the other three, one short of the write quorum."""
         cluster = self._local_cluster
@@ -393,7 +402,7 @@ class TriggerRecorder(Recorder):
             return [str(row[0]) for row in cluster.execute_as_admin(writer, UNACKNOWLEDGED_COMMITS_SQL)]
 
         try:
-            with self._stop_before_write(table, skip, seconds) if table else nullcontext():
+            with self._hold(target) if target else nullcontext():
                 for node in NODES_TO_PAUSE:
                     cluster.inject_fault("storage-node", node, "pause")
             if wait_until(find_waiting_commits, seconds):
@@ -406,26 +415,45 @@ class TriggerRecorder(Recorder):
                     cluster.inject_fault("storage-node", node, "undo")
 
     @contextmanager
-    def _stop_before_write(self, table: str, skip: int, seconds: float) -> Iterator[None]:
-        """Lock a table, and wait until the program wants to write to it. Let `skip` transactions pass first."""
-        # In a single request, so that only the transaction that is already waiting gets in between.
-        relock = SQL("ROLLBACK AND CHAIN; SELECT lab_drill_lock({})").format(table)
-        with psycopg.connect(self._current_conninfo(), prepare_threshold=None) as connection:
-            with suppress(LockNotAvailable):
-                for _ in range(skip + 1):
-                    connection.execute(relock)
-                    if not wait_until(lambda: connection.execute(LOCK_WAITERS_SQL).rowcount, seconds):
-                        break
-            yield
+    def _hold(self, target: Target) -> Iterator[tuple[int, Point] | None]:
+        """Hold a transaction at a position, or else before its commit. Yield its session and point, or None."""
+        writes, point = target.position
+        with psycopg.connect(self._current_conninfo(), autocommit=True, prepare_threshold=None) as connection:
 
-    def interrupt_transaction(self) -> bool:
-        def terminate_with(function: str) -> bool:
-            statement = f"SELECT aurora_lab_drill.{function}(%s, %s)"
-            return self._query_writer(statement, self._cluster.login.user, SESSION_SEARCH_SECONDS) == [[True]]
+            def execute(sql: str, lock: Point) -> list[Any]:
+                params = {"writes": " ".join(writes), "point": int(lock)}
+                return [row[0] for row in connection.execute(sql.encode(), params)]
 
-        return wait_until(lambda: terminate_with("cut"), TRANSACTION_WAIT_SECONDS) or wait_until(
-            lambda: terminate_with("cut_writing"), TRANSACTION_WAIT_SECONDS
-        )
+            connection.execute("SET lock_timeout = '30s'")
+            lock = Point.DURING_WRITE if point <= Point.AFTER_WRITE else Point.BEFORE_COMMIT
+            for statement in (LOCK_SQL, *[RELOCK_SQL] * target.skip):
+                execute(statement, lock)
+                wait_until(lambda: execute(LOCK_WAITERS_SQL, lock), target.seconds)
+            session = next(iter(execute(LOCK_WAITERS_SQL, lock)), None)
+            if session is None or point != Point.AFTER_WRITE:
+                yield None if session is None else (session, point)
+                return
+            # The program may have sent more already. No lock holds a read, so the program itself has to wait.
+            execute(LOCK_SQL, Point.AFTER_WRITE)
+            execute(LOCK_SQL, Point.BEFORE_COMMIT)
+            with target.pause_program():
+                execute(UNLOCK_SQL, lock)
+                wait_until(lambda: self._query_writer(HAS_STOPPED_SQL, session), TRANSACTION_WAIT_SECONDS)
+                is_committing = session in execute(LOCK_WAITERS_SQL, Point.BEFORE_COMMIT)
+                yield session, Point.BEFORE_COMMIT if is_committing else point
+
+    def interrupt_transaction(self, target: Target) -> Point | None:
+        with self._hold(target) as held:
+            if held is None:
+                return None
+            session, point = held
+            self._query_writer("SELECT pg_terminate_backend(%s)", session)
+            # The signal is asynchronous: a session that got its lock now could still commit.
+            wait_until(
+                lambda: not self._query_writer("SELECT 1 FROM pg_stat_activity WHERE pid = %s", session),
+                TRANSACTION_WAIT_SECONDS,
+            )
+            return point
 
     def terminate_sessions(self) -> None:
         # In a notebook that is being graded, this statement runs as the program's user.

@@ -17,13 +17,14 @@ from aurora_lab.testing.drill.transactions import RowId, is_number
 MIN_ROWS = 4
 """A step or value is usual once this many rows have it. A row is stuck once this many rows have overtaken it."""
 MAX_NUMBERED_STATES = 3
+FLAGS = ("null", "true", "false")
 
 
 class Step(NamedTuple):
     table: str
     operation: str
     assignments: str
-    """The columns that an update changes, with the values that are usual."""
+    """The columns that an update changes, with the values that are states. A worker's ID isn't one."""
 
     def __str__(self) -> str:
         return " SET ".join(filter(None, [f"{self.operation} {self.table}", self.assignments]))
@@ -44,15 +45,12 @@ class UnfinishedWorkDetector:
         self._recorder = recorder
         self._usual_values: set[tuple[str, str, str]] = set()
         self._counters: set[TableColumn] = set()
-        self._usual: set[Step] = set()
+        self._state_columns: set[TableColumn] = set()
         self._intermediate: set[Step] = set()
         self._unacknowledged: set[Step] = set()
 
     def begin_incident(self) -> None:
         self._unacknowledged.clear()
-
-    def count_steps(self, table: str) -> int:
-        return max(1, sum(step.table == table for step in self._usual))
 
     @property
     def untested_steps(self) -> list[str]:
@@ -67,10 +65,15 @@ class UnfinishedWorkDetector:
         if counters := _find_counters([*before, *after]) - self._counters:
             self._counters |= counters
             self._intermediate.clear()  # the new counters' values may have been mistaken for states
-        values = Counter(value for change in before for value in _changed_values(change))
-        self._usual_values |= {value for value, count in values.items() if count >= MIN_ROWS}
         tables = sorted({change.table for change in (*before, *after)})
         keys = dict(reversed(self._recorder.unique_indexes(tables)))
+        self._state_columns |= _find_state_columns(before)
+        values = Counter(value for change in before for value in _changed_values(change))
+        self._usual_values |= {
+            value
+            for value, count in values.items()
+            if count >= MIN_ROWS and (value[:2] in self._state_columns or value[2] in FLAGS)
+        }
         self._learn(self._list_visits(before, keys))
         visits = self._list_visits([*before, *after], keys)
         self._unacknowledged |= {visit.step for visit in visits if visit.change.transaction in unacknowledged}
@@ -82,7 +85,6 @@ class UnfinishedWorkDetector:
 
     def _learn(self, visits: Sequence[_Visit]) -> None:
         counts = Counter(visit.step for visit in visits)
-        self._usual |= {step for step, count in counts.items() if count >= MIN_ROWS}
         passed = counts - Counter({visit.row: visit.step for visit in visits}.values())
         self._intermediate |= {step for step, count in passed.items() if count >= MIN_ROWS}
         self._intermediate -= {visit.step for visit in _find_overtaken(visits)}
@@ -112,6 +114,17 @@ def _changed_values(change: RowChange) -> list[tuple[str, str, str]]:
         for name, value in change.after.items()
         if change.before and value != change.before.get(name)
     ]
+
+
+def _find_state_columns(changes: Sequence[RowChange]) -> set[TableColumn]:
+    """Return the columns in which rows go from one value to another. A worker's ID only replaces an empty value."""
+    moves = Counter(
+        (change.table, name)
+        for change in changes
+        for name, new in change.after.items()
+        if new and change.before.get(name) not in (new, None, "", 0)
+    )
+    return {column for column, count in moves.items() if count >= MIN_ROWS}
 
 
 def _find_counters(changes: Sequence[RowChange]) -> set[TableColumn]:

@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from itertools import islice
 
 from aurora_lab.testing.drill import duplicates, lost_writes
+from aurora_lab.testing.drill.coverage import Coverage
 from aurora_lab.testing.drill.incidents import IncidentContext
 from aurora_lab.testing.drill.outcome import BUCKET_SECONDS, STEADY_SECONDS, Outcome
 from aurora_lab.testing.drill.program import ConfirmedWrite, ProgramUnderTest
@@ -27,8 +28,25 @@ class WriteAnalyzer:
         self._duplicate_detector = duplicates.DuplicateDetector(recorder)
         self._lost_write_detector = lost_writes.LostWriteDetector(recorder)
         self.unfinished_work = UnfinishedWorkDetector(recorder)
+        self.coverage = Coverage()
+        self._learned_start_count = 0
+        self._calm_since = 0.0
+        """When the program had recovered from the last fault."""
         self._examined_start_count = 0
         self._checked_write_count = 0
+
+    def begin_incident(self) -> None:
+        self.unfinished_work.begin_incident()
+        self.coverage.struck.clear()
+
+    def learn_transactions(self, baseline_start: float, write_interval: float) -> None:
+        """Learn the kinds of transaction that the program has run since its start or its last recovery."""
+        is_start_up = self._learned_start_count != self._program.start_count
+        self._learned_start_count = self._program.start_count
+        since = baseline_start + STEADY_SECONDS / 2 if is_start_up else self._calm_since
+        lookback = duplicates.MAX_TRANSACTION_SECONDS + write_interval
+        rows = self._recorder.row_changes(since - lookback, last=True)
+        self.coverage.learn(rows, since, time.time(), is_start_up=is_start_up)
 
     def analyze(
         self,
@@ -45,6 +63,7 @@ class WriteAnalyzer:
         program = self._program
         recorder = self._recorder
         begin = context.started_at
+        self._calm_since = end
         outcome.gap = recorder.longest_write_gap(begin, end)
         counts = recorder.transactions_per_bucket(begin - STEADY_SECONDS, end, BUCKET_SECONDS)
         bucket_count = max(1, int((end - begin + STEADY_SECONDS) / BUCKET_SECONDS))
@@ -80,6 +99,8 @@ class WriteAnalyzer:
             {row.table for row in before}, {row.table for row in after}
         )
         outcome.stuck = self.unfinished_work.find_stuck_rows(before, after, context.unacknowledged)
+        unacknowledged = [row for row in (*before, *after) if row.transaction in context.unacknowledged]
+        self.coverage.record(context.target, context.interrupted, unacknowledged)
 
     def _find_repeated_work(
         self,
@@ -91,8 +112,11 @@ class WriteAnalyzer:
         if self._examined_start_count != self._program.start_count:
             self._examined_start_count = self._program.start_count
             self._duplicate_detector.forget_values()
+        interruption = None
+        if context.target and context.interrupted is not None:
+            interruption = context.interrupted_at, context.target.position.writes
         work = self._duplicate_detector.examine(
-            baseline_start, context.started_at, context.unacknowledged, confirmed_writes
+            baseline_start, context.started_at, context.unacknowledged, confirmed_writes, interruption
         )
         outcome.duplicate_count = max(len(context.repeated_rows), len(work.duplicates))
         outcome.repeated = list(work.duplicates.values()) or context.repeated_rows

@@ -6,7 +6,7 @@ import itertools
 import math
 from collections import Counter
 from collections.abc import Callable
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, replace
 from types import SimpleNamespace
 
@@ -98,13 +98,20 @@ class World(FakeClock):
         self.probe.last_program_write = self.now
         return str(key)
 
+    def _find_target(self, context):
+        table = context.target.kind[0].split()[1]
+        return next(worker for worker in self.program.workers if worker.table == table)
+
     def incident(self, name="failover", seconds=1.0, *, moves_writer=True, **fields):
         """Return an incident that breaks all connections, and keeps the database down for `seconds`."""
 
         def inject(context):
             self.injections.append(context)
             if context.loses_acks:
-                context.unacknowledged.add(self.commit(self.program.workers[0]))
+                context.unacknowledged.add(self.commit(self._find_target(context)))
+            if context.loses_commit:
+                context.interrupted = context.target.position.point
+                context.interrupted_at = self.now
             self.sessions.clear()
             self.down_until = self.now + max(seconds, self.held_seconds)
             self.writer_port += moves_writer
@@ -155,6 +162,7 @@ class Probe(DrillProbe):
 
 class Program:
     loaded_files = ("/venv/psycopg_binary/pq.so",)
+    pause = nullcontext
 
     def __init__(self, world, workers):
         self._world = world

@@ -10,7 +10,7 @@ START = 1_800_000_000.0
 
 
 class FakeRecorder:
-    """Records a transaction every 20 ms. A table has a key if its rows have an `id`."""
+    """Records a transaction every 20 ms, with a statement for each row. A table has a key if its rows have an `id`."""
 
     def __init__(self):
         self.rows = []
@@ -22,7 +22,10 @@ class FakeRecorder:
     def commit(self, transactions):
         for rows in transactions:
             self.now += 0.02
-            self.rows += [RowChange(str(self.now), self.session, self.now, *row) for row in rows]
+            self.rows += [
+                RowChange(str(self.now), self.session, self.now, *row, number)
+                for number, row in enumerate(rows, 1)
+            ]
 
     def confirm(self, table, key):
         self.confirmed.append(ConfirmedWrite(self.now, table, str(key)))

@@ -10,14 +10,14 @@ from types import SimpleNamespace
 import pymysql
 import pytest
 
-from aurora_lab.cli.drill import CLUSTER_PARAMETERS
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.testing.cluster import MYSQL, Login, temporary_cluster
 from aurora_lab.testing.drill import binlog
 from aurora_lab.testing.drill.binlog import BinlogRecorder, RowEvent, Transaction, parse_transactions
+from aurora_lab.testing.drill.positions import Point, Position, Target
 from aurora_lab.testing.drill.recorder import RECORDER_USER, RowChange, execute_on_writer
+from aurora_lab.testing.drill.transactions import list_writes
 from aurora_lab.testing.write_probe import WriteProbe
-from support.fakes.clock import FakeClock
 from support.fakes.script import in_turn, patch_imports
 from support.fakes.sql import FakeSessions
 from support.waiting import eventually
@@ -329,28 +329,26 @@ def test_unacknowledged_commit_is_the_last_of_each_waiting_session(cluster, reco
     assert sync_delays(cluster)[1:] == [0] * survives
 
 
-@pytest.mark.parametrize(
-    ("table", "quoted", "waiters", "error", "lock_count"),
-    [
-        ("orders", "`app`.`orders`", [[7]], None, 3),
-        ("crm.a`b%", "`crm`.`a``b%%`", [], None, 1),
-        ("orders", "`app`.`orders`", [[7]], pymysql.OperationalError, 1),
-        ("orders", "`app`.`orders`", [[7]], pymysql.ProgrammingError, 1),
-    ],
-    ids=["skips two", "nobody writes", "in use", "dropped"],
-)
-def test_commit_of_a_table_is_aimed_at_by_locking_it(
-    *, cluster, recorder, monkeypatch, table, quoted, waiters, error, lock_count
-):
-    FakeClock(monkeypatch)
-    cluster.answers[quoted] = error
-    cluster.answers[binlog.SESSIONS_SQL] = waiters
-    with recorder.withhold_commit_acks(set(), 2, table, 2):
-        assert (len(cluster.matching(quoted)), len(sync_delays(cluster))) == (lock_count, 1)
+def test_rows_get_the_number_and_the_digest_of_their_statement():
+    def statement(*text):
+        event = "#261201 10:00:00 server id 1  end_log_pos 9 CRC32 0x1 \t"
+        comments = [f"# {line}" for line in text]
+        return [f"{event}Rows_query", *comments, "# at 9", f"{event}Write_rows: table id 9 flags: STMT_END_F"]
+
+    value = "'a /* b */' /* VARSTRING(9) meta=9 nullable=1 is_null=0 */"
+    lines = [*header(1, 7), *statement("INSERT INTO orders", "VALUES (1, 'x')"), *order(1, value), *order(2)]
+    (transaction,) = parse_transactions([*lines, *statement("REPLACE Notes SET code = 3"), *note(3), xid(9)])
+    assert [(event.statement, event.digest) for event in transaction.events] == [
+        (1, "insert into orders values"),
+        (1, "insert into orders values"),
+        (2, "code notes replace set"),
+    ]
+    assert transaction.events[0].after[1] == "'a /* b */'"
 
 
 @pytest.mark.slow
-def test_interruption_never_misses_a_short_transaction():
+@pytest.mark.parametrize("logs_statements", ["0", "1"])
+def test_interruption_never_misses_a_short_transaction(logs_statements):
     failed_at = []
 
     def write():
@@ -367,14 +365,20 @@ def test_interruption_never_misses_a_short_transaction():
                     yield
 
     with temporary_cluster(
-        "drill", 0, database="app", engine=MYSQL, parameters=CLUSTER_PARAMETERS[MYSQL]
+        "drill", 0, database="app", engine=MYSQL, parameters={"binlog_rows_query_log_events": logs_statements}
     ) as cluster:
         execute_on_writer(cluster, "CREATE TABLE app.t (n int)")
         recorder = BinlogRecorder(cluster)
         recorder.start()
         with closing(WriteProbe(write, 0.02)):
-            assert all(recorder.interrupt_transaction() for _ in range(20))
-    assert set(failed_at) == {"INSERT t VALUES (2)", "COMMIT"}
+            eventually(lambda: recorder.row_changes(0), "it has written")
+            kind = tuple(write.digest for write in list_writes(recorder.row_changes(0)[:2]))
+            for position in [Position(kind, Point.DURING_WRITE), Position(kind, Point.BEFORE_COMMIT)] * 10:
+                assert (
+                    recorder.interrupt_transaction(Target(position, kind, 30, all_kinds=[kind]))
+                    == position.point
+                )
+    assert failed_at == ["INSERT t VALUES (2)", "COMMIT"] * 10
 
 
 def test_all_sessions_are_terminated_although_one_has_ended(cluster, recorder):

@@ -204,13 +204,53 @@ def test_transaction_that_lacks_its_usual_insert_is_partial():
     assert FakeRecorder().inject(map(credited, range(50)), [], later, confirms=False).partial == ["payments"]
 
 
-def test_insert_without_its_usual_update_is_partial_only_if_a_value_links_them():
-    def linked(number):
-        return [insert(number=number), credit(number)]
+def transfer(number):
+    return [credit(number + 2), update({"id": 2, "balance": 0}, {"id": 2, "balance": -number - 2})]
 
-    for work, expected in ((linked, "partial"), (credited, "undecided")):
-        later = [payment(50), *map(work, range(60, 90))]
-        assert verdict(FakeRecorder().inject(map(work, range(1, 50)), [], later, confirms=False)) == expected
+
+def interrupt(before, after, writes, *, sessions=(2,)):
+    """Examine the transactions after a fault that ended one with these writes. The sessions take turns."""
+    recorder = FakeRecorder()
+    recorder.commit(before)
+    begin = recorder.now
+    for recorder.session, rows in zip(itertools.cycle(sessions), after):
+        recorder.commit([rows])
+    digests = tuple(f"{operation} {table}" for table, operation, *_ in writes)
+    return recorder.detector.examine(START, begin, (), [], (begin, digests))
+
+
+@pytest.mark.parametrize("sessions", [[2], [1], range(2, 99)], ids=["new session", "pool", "one each"])
+@pytest.mark.parametrize("left", [0, 1])
+@pytest.mark.parametrize("work", [credited, with_lines, uses_credit, transfer])
+def test_stored_part_of_an_interrupted_transaction_fails_whichever_statement_is_left(work, left, sessions):
+    after = [[work(50)[left]], *map(work, range(51, 70))]
+    found = interrupt(map(work, range(50)), after, work(50)[:1], sessions=sessions)
+    assert found.partial == [work(50)[1 - left][0]]
+
+
+def test_part_is_found_in_a_rare_kind_of_transaction():
+    before = [credited(0), *([audit(number=number)] for number in range(30))]
+    assert interrupt(before, [payment(1)], payment(1)).partial == ["wallets"]
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "expected"),
+    [
+        pytest.param([2] * 20, [2, 1, 2], "undecided", id="a rare variant after the retry"),
+        pytest.param([2, 3, 4] * 9, [1, 2], "clean", id="batches of any size"),
+        pytest.param([2, 2, 1] * 9, [1, 2], "clean", id="a usual variant"),
+    ],
+)
+def test_smaller_transaction_of_a_correct_program_is_not_partial(before, after, expected):
+    def batch(size):
+        return [insert(number=next(KEYS)) for _ in range(size)]
+
+    assert verdict(interrupt(map(batch, before), map(batch, after), batch(1))) == expected
+
+
+def test_insert_without_its_usual_update_is_partial_after_a_fault_at_any_moment():
+    later = [payment(50), *map(credited, range(60, 90))]
+    assert FakeRecorder().inject(map(credited, range(50)), [], later, confirms=False).partial == ["wallets"]
 
 
 def test_transaction_across_the_start_of_the_baseline_is_not_learned_as_a_usual_part():

@@ -9,7 +9,7 @@ import pytest
 
 from aurora_lab.testing.cluster import MYSQL, POSTGRESQL
 from aurora_lab.testing.drill.examples import NO_TIMEOUT, detect_driver, example_fix_lines
-from aurora_lab.testing.drill.findings import example_lines, record_mistakes, summarize
+from aurora_lab.testing.drill.findings import describe_findings, example_lines, record_mistakes, summarize
 from aurora_lab.testing.drill.outcome import Limits, Outcome
 from aurora_lab.testing.drill.output import (
     find_exit_message,
@@ -312,3 +312,10 @@ def test_summary_claims_only_what_was_observed(
     observations: dict[str, Any], claim: str, is_made: bool
 ) -> None:
     assert (claim in report_text(**observations)) == is_made
+
+
+def test_advice_for_a_duplicate_begins_with_a_check_because_the_tables_may_be_a_librarys():
+    outcome = Outcome("cut", "…", duplicate_count=1, repeated=["It wrote events."], mistakes=["stores twice"])
+    text = describe_findings(outcome)
+    assert text.index("It wrote events.") < text.index("add a --check") < text.index("a key before")
+    assert "--check" not in describe_findings(outcome, suggests_options=False)

@@ -10,12 +10,14 @@ import pytest
 from aurora_lab.testing.cluster import Login, ProgramCluster
 from aurora_lab.testing.drill import incidents
 from aurora_lab.testing.drill.incidents import IncidentContext, UnsupportedIncidentError
+from aurora_lab.testing.drill.positions import Point, Position, Target
 from support.fakes.aws import aws_error
 from support.fakes.clock import FakeClock
 from support.fakes.lab_api import cluster_status, instance_status
 
 INCIDENTS = {incident.name: incident for incident in incidents.INCIDENTS}
 PASSWORD, SECRET, TOKEN = Login("app", "password"), Login("app", "", secret="arn"), Login("app", "")
+TARGET = Target(Position(("a",), Point.BEFORE_COMMIT), ("a",), 1, all_kinds=[("a",), ("b",)])
 
 
 class Recorder:
@@ -29,13 +31,13 @@ class Recorder:
     def terminate_sessions(self):
         self._changes.append(("terminate", {}))
 
-    def interrupt_transaction(self):
+    def interrupt_transaction(self, target):
         self._changes.append(("interrupt", {}))
-        return self.finds_transaction
+        return target.position.point if self.finds_transaction else None
 
     @contextmanager
-    def withhold_commit_acks(self, _unacknowledged, seconds, table, skip):
-        self._changes.append(("withhold", (seconds, table, skip)))
+    def withhold_commit_acks(self, _unacknowledged, seconds, target):
+        self._changes.append(("withhold", (seconds, target)))
         yield
         self._changes.append(("release", {}))
 
@@ -129,22 +131,33 @@ def test_lag_is_restored_and_noted_only_if_program_uses_a_reader(scripted, conte
 @pytest.mark.parametrize("name", [name for name, each in INCIDENTS.items() if each.lost_ack_injections])
 def test_incident_can_strike_while_the_chosen_commit_is_withheld(scripted, context, name):
     context.cluster.login = TOKEN if name == "token" else SECRET
-    vars(context).update(loses_acks=True, table="orders", write_interval=0.5, skip=3)
+    vars(context).update(loses_acks=True, target=TARGET, write_interval=0.5)
     inject(name, context)
     names = steps(scripted)
     assert {"terminate", "fault"} & set(names[names.index("withhold") : names.index("release")])
-    assert dict(scripted.changes)["withhold"] == (2.5, "orders", 3)
+    assert dict(scripted.changes)["withhold"] == (2.5, TARGET)
 
 
 @pytest.mark.parametrize("name", [name for name, each in INCIDENTS.items() if each.lost_commit_injections])
 def test_incident_can_strike_just_before_a_commit(scripted, context, name):
-    context.loses_commit = True
+    vars(context).update(loses_commit=True, target=TARGET)
     inject(name, context)
-    assert steps(scripted)[:2] in (["interrupt", "fault"], ["interrupt", "failover_db_cluster"])
+    assert steps(scripted)[:2] in (
+        ["interrupt"],
+        ["interrupt", "fault"],
+        ["interrupt", "failover_db_cluster"],
+    )
+    assert context.interrupted == Point.BEFORE_COMMIT
 
 
-def test_cut_is_skipped_if_no_write_was_interrupted(context):
+def test_cut_that_misses_its_position_ends_all_sessions(scripted, context):
     context.recorder.finds_transaction = False
+    vars(context).update(loses_commit=True, target=TARGET)
+    inject("cut", context)
+    assert (steps(scripted), context.interrupted) == (["interrupt", "terminate"], None)
+
+
+def test_cut_is_skipped_if_no_transaction_is_known(context):
     with pytest.raises(UnsupportedIncidentError, match="writes so rarely"):
         inject("cut", context)
 

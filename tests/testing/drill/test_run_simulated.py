@@ -7,7 +7,13 @@ import pytest
 
 from aurora_lab.testing.cluster import MYSQL, READY_TIMEOUT_SECONDS
 from aurora_lab.testing.drill.findings import explain_unchecked, summarize
-from aurora_lab.testing.drill.incidents import EVERY_INJECTION, Incident, UnsupportedIncidentError
+from aurora_lab.testing.drill.incidents import (
+    EVEN_INJECTIONS,
+    EVERY_INJECTION,
+    ODD_INJECTIONS,
+    Incident,
+    UnsupportedIncidentError,
+)
 from aurora_lab.testing.drill.outcome import DrillError, Limits, Outcome
 from aurora_lab.testing.drill.repeats import merge_outcomes
 from aurora_lab.testing.drill.run import Drill
@@ -318,20 +324,52 @@ def test_incident_is_repeated_until_a_mistake_unless_it_is_permanent(simulate, w
     assert drill(world, world.incident(is_permanent=is_permanent), repeats=3).strikes == strikes
 
 
-def test_lost_acknowledgements_aim_at_each_table_in_turn(simulate):
+def test_faults_aim_at_each_kind_of_transaction_in_turn(simulate):
     world = simulate(Worker(), Worker(table="jobs"))
     incident = world.incident(lost_ack_injections=EVERY_INJECTION, lost_commit_injections=range(1, 2))
     outcome = drill(world, incident, repeats=4)
-    assert [(each.loses_acks, each.loses_commit, each.table, each.skip) for each in world.injections] == [
-        (True, False, "jobs", 0),
-        (False, True, "", 0),
-        (True, False, "orders", 0),
-        (True, False, "jobs", 0),
+    assert [(each.loses_acks, each.loses_commit) for each in world.injections] == [
+        (True, False),
+        (False, True),
+        (True, False),
+        (True, False),
     ]
+    assert sorted(outcome.positions_struck) == [
+        "`INSERT jobs`: after COMMIT",
+        "`INSERT orders`: after write 1, after COMMIT",
+    ]
+    assert "positions" not in explain_unchecked(outcome)
     assert {(each.cluster, each.recorder, each.write_interval) for each in world.injections} == {
         (world, world.recorder, TICK)
     }
     assert (outcome.unconfirmed, outcome.is_retry_untested, outcome.untested_steps) == (3, False, [])
+
+
+def cut(world):
+    return world.incident(
+        "cut",
+        0,
+        lost_ack_injections=ODD_INJECTIONS,
+        lost_commit_injections=EVEN_INJECTIONS,
+        covers_positions=True,
+    )
+
+
+@pytest.mark.parametrize(("repeats", "strikes", "is_left"), [(1, 1, True), (2, 4, False), (5, 5, False)])
+def test_cut_goes_on_until_each_position_is_struck(simulate, repeats, strikes, is_left):
+    world = simulate()
+    outcome = drill(world, cut(world), repeats=repeats)
+    assert (outcome.strikes, "positions" in explain_unchecked(outcome)) == (strikes, is_left)
+
+
+def test_strikes_that_cut_advises_reach_the_positions_that_were_left(simulate):
+    def run(repeats):
+        world = simulate(*(Worker(table=f"t{number}", interval=0.25) for number in range(6)))
+        return drill(world, cut(world), repeats=repeats)
+
+    assert "use --only cut --strikes 24:\n- `INSERT t" in summarize(run(2))
+    outcome = run(24)
+    assert (outcome.strikes, outcome.positions_left, len(outcome.positions_struck)) == (24, [], 6)
 
 
 def test_results_of_the_incident_itself_reach_the_outcome(simulate):

@@ -7,7 +7,7 @@ import re
 import subprocess
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from dataclasses import replace
 from itertools import count
 from pathlib import Path
@@ -23,9 +23,11 @@ from aurora_lab.testing.cluster import ProgramCluster, temporary_cluster
 from aurora_lab.testing.connection_env import build_program_environment
 from aurora_lab.testing.drill import duplicates, lost_writes, triggers
 from aurora_lab.testing.drill.lost_writes import LostWriteDetector
+from aurora_lab.testing.drill.positions import Point, Position, Target
 from aurora_lab.testing.drill.program import ConfirmedWrite
 from aurora_lab.testing.drill.triggers import TriggerRecorder
 from aurora_lab.testing.temporary_region import require_region_info
+from aurora_lab.testing.write_probe import WriteProbe
 
 pytestmark = pytest.mark.extended
 
@@ -424,16 +426,53 @@ def duplicates_after_retry(statement: str, cluster: ProgramCluster, program: Ses
     return len(detector.examine(since, began, {unacknowledged}, []).duplicates)
 
 
-def test_interrupt_transaction_succeeds_only_during_open_write(
+def test_transaction_is_interrupted_at_the_chosen_statement(shared_cluster: ProgramCluster) -> None:
+    statements = ["BEGIN", "INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (2)", "COMMIT"]
+    failed_at = []
+
+    def write() -> Iterator[None]:
+        with cluster.connect() as session:
+            while True:
+                for statement in statements:
+                    try:
+                        session.execute(statement.encode())
+                    except psycopg.OperationalError:
+                        failed_at.append(statement)
+                        return
+                yield
+
+    with fresh_database(shared_cluster, ClusterWithoutSuperuser) as cluster:
+        cluster.execute_as_admin("", "CREATE TABLE t (n int)")
+        recorder = TriggerRecorder(cluster)
+        recorder.start()
+        with closing(WriteProbe(write, 0.02)):
+            cluster.wait_for(lambda: recorder.row_changes(0), "it has written")
+            kind = tuple(row.digest for row in recorder.row_changes(0)[:2])
+            for position in (
+                Position(kind[:1], Point.DURING_WRITE),
+                Position(kind, Point.DURING_WRITE),
+                Position(kind, Point.BEFORE_COMMIT),
+            ):
+                assert recorder.interrupt_transaction(Target(position, kind, 30)) == position.point
+        assert recorder.interrupt_transaction(Target(position, kind, 0.1)) is None
+        recorder.stop()
+    assert failed_at == statements[1:]
+
+
+def test_digest_depends_on_the_statement_and_a_new_state_but_not_on_values(
     cluster: ProgramCluster, program: Session
 ) -> None:
-    program.execute(CREATE_ORDERS)
-    assert not TriggerRecorder(cluster).interrupt_transaction()
-    program.execute("BEGIN")
-    program.execute(INSERT_ORDERS)
-    assert TriggerRecorder(cluster).interrupt_transaction()
-    with pytest.raises(psycopg.OperationalError):
-        program.execute("SELECT pg_sleep(10)")
+    program.execute("CREATE TABLE jobs (id int, state text)")
+    for statement in (
+        "INSERT INTO jobs VALUES (1, 'it''s new')",
+        "INSERT INTO jobs VALUES (-2, NULL), (3, 'b') /* request f00 */",
+        "UPDATE jobs SET state = 'running' WHERE id = 1",
+        "UPDATE jobs SET state = 'running' WHERE id = 3",
+        "UPDATE jobs SET state = 'done' WHERE id = 3",
+    ):
+        program.execute(statement.encode())
+    digests = [row.digest for row in TriggerRecorder(cluster).row_changes(0)]
+    assert [digests.index(digest) for digest in digests] == [0, 0, 0, 3, 3, 5]
 
 
 class WithoutEventTriggers(ClusterWithoutSuperuser):

@@ -10,6 +10,7 @@ from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.emulator.client import client
 from aurora_lab.testing.cluster import Login, ProgramCluster
 from aurora_lab.testing.drill import triggers
+from aurora_lab.testing.drill.positions import Point, Position, Target
 from aurora_lab.testing.drill.recorder import RowChange
 from aurora_lab.testing.drill.recorder_factory import create_recorder
 from support.fakes.clock import FakeClock
@@ -82,20 +83,22 @@ def test_commits_are_withheld_by_pausing_a_node_in_each_az(cluster, recorder, an
     assert unacknowledged == expected
 
 
-@pytest.mark.parametrize(("waiters", "is_locked", "lock_count"), [(1, False, 3), (0, False, 1), (1, True, 1)])
-def test_nodes_are_paused_while_the_table_is_locked(
-    *, cluster, recorder, monkeypatch, waiters, is_locked, lock_count
-):
-    def lock(_):
-        paused_at_lock.append(bool(cluster.paused))
-        return is_locked and psycopg.errors.LockNotAvailable()
-
+@pytest.mark.parametrize("waiters", [[(7,)], []])
+def test_nodes_are_paused_while_the_commit_is_held(cluster, recorder, monkeypatch, waiters):
     paused_at_lock = []
-    cluster.db.answers = {"'it''s'": lock, triggers.LOCK_WAITERS_SQL: [()] * waiters, "SyncRep": []}
-    patch_everywhere(monkeypatch, psycopg, connect=lambda *_, **__: cluster.db.open("writer"))
+    cluster.db.expect("lock_timeout")
+    cluster.db.answers = {
+        "pg_advisory_lock(": lambda *_: paused_at_lock.append(bool(cluster.paused)) or [],
+        "FROM pg_locks": waiters,
+        "SyncRep": [],
+    }
     recorder.start()
-    with recorder.withhold_commit_acks(set(), 2, "it's", 2):
-        assert (paused_at_lock, cluster.paused) == ([False] * lock_count, NODES)
+    paused_at_lock.clear()
+    patch_everywhere(monkeypatch, psycopg, connect=lambda *_, **__: cluster.db.open("writer"))
+    with recorder.withhold_commit_acks(
+        set(), 2, Target(Position(("a",), Point.AFTER_COMMIT), ("a",), 2, skip=2)
+    ):
+        assert (paused_at_lock, cluster.paused) == ([False] * 3, NODES)
 
 
 def test_probe_gets_a_fresh_token_where_passwords_are_refused(cluster, recorder, monkeypatch):
@@ -119,9 +122,3 @@ def test_last_rows_are_fetched_newest_first_and_returned_oldest_first(cluster, r
         RowChange("7", 1, 1.0, "t", "INSERT", {}, {"id": 1}),
         RowChange("8", 1, 2.0, "t", "DELETE", {"id": 1}, {}),
     ]
-
-
-@pytest.mark.parametrize(("function", "is_cut"), [("cut(", True), ("cut_writing(", True), ("neither", False)])
-def test_interruption_tries_open_transactions_and_then_running_writes(cluster, recorder, function, is_cut):
-    cluster.db.answers = {"lab_drill_cut": [[False]], f"lab_drill_{function}": [[True]]}
-    assert recorder.interrupt_transaction() is is_cut

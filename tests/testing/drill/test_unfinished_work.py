@@ -107,7 +107,7 @@ def test_claim_is_untested_until_one_is_unacknowledged_in_this_incident(detector
     before = jobs(with_state, range(10))
     insert, claim, _ = after = with_state(10)
     detector.find_stuck_rows(before, after, {insert.transaction})
-    assert (detector.untested_steps, detector.count_steps("jobs")) == ([CLAIM], 3)
+    assert detector.untested_steps == [CLAIM]
     detector.find_stuck_rows(before, after, {claim.transaction})
     assert detector.untested_steps == []
     detector.begin_incident()
@@ -119,7 +119,6 @@ def test_four_rows_make_a_step_usual_and_four_must_overtake(detector, before, ov
     after = [*with_state(10)[:2], *jobs(with_state, range(11, 11 + overtaking))]
     stuck = detector.find_stuck_rows(jobs(with_state, range(before)), after, ())
     assert stuck == [f"jobs 10 after `{CLAIM}`"] * is_stuck
-    assert (detector.count_steps("jobs"), detector.count_steps("other")) == (3 if before == 4 else 1, 1)
 
 
 def test_steps_and_their_lost_acknowledgements_are_remembered_across_injections(detector):
@@ -127,4 +126,23 @@ def test_steps_and_their_lost_acknowledgements_are_remembered_across_injections(
     detector.find_stuck_rows(jobs(with_state, range(10)), after, {after[1].transaction})
     after = [*with_state(20)[:2], *jobs(with_state, range(21, 25))]
     assert detector.find_stuck_rows([], after, ()) == [f"jobs 20 after `{CLAIM}`"]
-    assert (detector.untested_steps, detector.count_steps("jobs")) == ([], 3)
+    assert detector.untested_steps == []
+
+
+@pytest.mark.parametrize("workers", [(1, 2), ("host-a", "host-b")])
+@pytest.mark.parametrize("is_released", [True, False])
+def test_claim_is_one_step_whichever_worker_makes_it(detector, workers, is_released):
+    def claimed_by(worker):
+        return lambda key: changes(
+            key,
+            {"state": "queued", "worker": None},
+            {"state": "running", "worker": worker},
+            {"state": "done", "worker": None if is_released else worker},
+        )
+
+    old, new = map(claimed_by, workers)
+    detector.find_stuck_rows(jobs(old, range(10)), [], ())
+    assert detector.untested_steps == [f"{CLAIM}, worker = …"]
+    after = new(20)
+    detector.find_stuck_rows(jobs(new, range(10, 20)), after, {after[0].transaction})
+    assert detector.untested_steps == []

@@ -1,5 +1,4 @@
-from types import SimpleNamespace
-
+from aurora_lab.testing.drill.incidents import IncidentContext
 from aurora_lab.testing.drill.outcome import Outcome
 from aurora_lab.testing.drill.recorder import RowChange
 from aurora_lab.testing.drill.write_analysis import WriteAnalyzer
@@ -30,9 +29,7 @@ def test_commits_that_are_confirmed_during_the_analysis_are_new_work(monkeypatch
     world.program.start()
     baseline_start = world.now
     world.sleep(2)
-    context = SimpleNamespace(
-        started_at=world.now, unacknowledged=set(), lost_rows=[], repeated_rows=[], note=""
-    )
+    context = IncidentContext(world, world.recorder, None, started_at=world.now)
     world.sleep(2)
     world.recorder.row_changes = read_rows_slowly
     outcome = Outcome("lag", "The readers lagged")
