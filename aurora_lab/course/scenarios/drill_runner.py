@@ -262,15 +262,17 @@ def _describe_outcomes(outcomes: Sequence[Outcome], *, has_card: bool) -> list[s
     if not has_card:
         return describe_findings(last, suggests_options=False).splitlines()
     lines = [f"The drill left out `{item.incident}`: {item.skipped}." for item in outcomes if item.skipped]
-    if last.exit_code is None:
+    has_recovered = last.exit_code is None and all(item.wrote_again and item.passed for item in outcomes)
+    if has_recovered:
+        lines.append(
+            "Your program kept writing after each fault, and was still running when the drill stopped it."
+        )
+    elif last.exit_code is None:
         lines.append("Your program was still running when the drill ended.")
     else:
         lines.append(f"Your program {describe_exit(last.exit_code)}.")
-    errors = [
-        f"The last error that it printed: {item.last_line[:MAX_QUOTED_CHARACTERS]}"
-        for item in outcomes
-        if item.last_line
-    ]
+    label = "It got past errors such as" if has_recovered else "The last error that it printed"
+    errors = [f"{label}: {item.last_line[:MAX_QUOTED_CHARACTERS]}" for item in outcomes if item.last_line]
     return lines + errors[-1:]
 
 

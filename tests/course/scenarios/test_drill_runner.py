@@ -81,6 +81,13 @@ def test_graded_drill_has_three_times_as_long(fakes, region, cluster, drill, *, 
 @pytest.mark.parametrize(
     ("fields", "lines"),
     [
+        (
+            {"last_line": "AdminShutdown"},
+            [
+                "Your program kept writing after each fault, and was still running when the drill stopped it.",
+                "It got past errors such as: AdminShutdown",
+            ],
+        ),
         ({"mistakes": ["hangs"]}, ["Your program was still running when the drill ended."]),
         (
             {"exit_code": 3, "mistakes": ["ended"], "last_line": "AdminShutdown"},
