@@ -1,25 +1,22 @@
-# A GitHub Actions workflow that grades notebooks: of a learner's fork, or of a class in one repository.
+# A GitHub Actions workflow that grades the notebooks below `submissions/`: of this repository after a push, or of any
+# repository or pull request that you name when you run it. Copy it to `.github/workflows/grade.yml`.
+# docs/instructors/grading-in-ci.md describes its variables and its secret.
 #
-# Copy it to `.github/workflows/grade.yml`. Notebooks lie below `submissions/`, in a fork as
-# `submissions/05_hands_on_psql.ipynb`, in a class as `submissions/NAME/05_hands_on_psql.ipynb`.
-#
-# The course that grades is named below, or by the repository variables COURSE_REPOSITORY (OWNER/NAME) and COURSE_REF, so
-# that a submission cannot change its own checks. Without either, this repository's default branch is taken, but neither
-# a fork's, nor for a pull request from a fork: GitHub passes no variables to those, so write the name into this file.
-# Points that count are those of a repository that the learner cannot write to.
-#
-# The job fails if a notebook is below the pass mark: half of its lesson's core points, unless you set PASS_MARK below or
-# as a repository variable. It takes a share (80%), points (5), or 0 for no pass mark.
-#
-# The runner has Docker: each submission runs in a container of its own, without a network other than its region.
+# Marks count only from a repository that learners can't write to. Don't add a trigger for pull requests:
+# `pull_request` runs the learner's copy of this file, and `pull_request_target` lets anybody start a job with secrets.
 name: grade
 
 on:
   push:
     paths: ["submissions/**"]
-  pull_request:
-    paths: ["submissions/**"]
   workflow_dispatch:
+    inputs:
+      repository:
+        description: The repository with the submissions, as OWNER/NAME. The default is this one.
+        type: string
+      ref:
+        description: Its branch, tag or commit, or refs/pull/NUMBER/head for a pull request.
+        type: string
 
 permissions:
   contents: read
@@ -38,32 +35,42 @@ jobs:
         run: |
           echo "::error::Set the repository variable COURSE_REPOSITORY to the course, as OWNER/NAME."
           exit 1
-      - name: Refuse to guess the course for a fork
-        if: github.event.pull_request.head.repo.fork && env.COURSE_REPOSITORY == ''
-        run: |
-          echo "::error::GitHub passes no repository variables to a pull request from a fork." \
-            "Write the course, as OWNER/NAME, into grade.yml itself: COURSE_REPOSITORY, below env."
-          exit 1
       - name: Take the submissions
         uses: actions/checkout@v7
         with:
+          repository: ${{ inputs.repository || github.repository }}
+          ref: ${{ inputs.ref }}
+          token: ${{ inputs.repository && secrets.CHECKOUT_TOKEN || github.token }}
           path: handed-in
+          sparse-checkout: submissions
           persist-credentials: false
+      - name: Refuse a link in place of the submissions
+        run: |
+          if [ -L handed-in/submissions ]; then
+            echo "::error::submissions is a symbolic link, which could point to the solutions. Make it a folder."
+            exit 1
+          fi
       - name: Take the course
         uses: actions/checkout@v7
         with:
           repository: ${{ env.COURSE_REPOSITORY || github.repository }}
-          ref: ${{ env.COURSE_REF || github.event.repository.default_branch }}
+          ref: ${{ env.COURSE_REF || !env.COURSE_REPOSITORY && github.event.repository.default_branch || '' }}
+          token: ${{ env.COURSE_REPOSITORY && secrets.CHECKOUT_TOKEN || github.token }}
           path: course
           persist-credentials: false
       - name: Take uv
         uses: astral-sh/setup-uv@v8.1.0
+        with:
+          enable-cache: false # Other branches' workflows can read a cache.
       - name: Install
         working-directory: course
         run: uv sync --no-dev --compile-bytecode
       - name: Grade
         working-directory: course
-        run: uv run --no-sync aurora-lab grade --need "${PASS_MARK:-50%}" --report ../grades ../handed-in/submissions
+        # A weaker sandbox would let a submission read the solutions and the runner's secrets.
+        run: >-
+          uv run --no-sync aurora-lab grade --need "${PASS_MARK:-50%}" --report ../grades
+          --sandbox container ../handed-in/submissions
       - name: Show the grades
         if: always()
         run: cat grades/grades.md >> "$GITHUB_STEP_SUMMARY"

@@ -17,7 +17,7 @@ from support.grader.graded_class import GradedClass
 
 WORKFLOW = find_places().root / "docker" / "grading" / "grade.yml"
 JOB: dict[str, Any] = yaml.safe_load(WORKFLOW.read_text(encoding="utf-8"))["jobs"]["grade"]
-GUARD_STEPS = [step for step in JOB["steps"] if "exit 1" in step.get("run", "")]
+GUARD_STEPS = [step for step in JOB["steps"] if "exit 1" in step.get("run", "") and "if" in step]
 
 
 def evaluate_condition(condition: str, **context: Any) -> bool:
@@ -35,8 +35,6 @@ def evaluate_condition(condition: str, **context: Any) -> bool:
         ({}, []),
         ({"github_event_repository_fork": True}, ["Set the repository variable"]),
         ({"github_event_repository_fork": True, "env_COURSE_REPOSITORY": "a/b"}, []),
-        ({"github_event_pull_request_head_repo_fork": True}, ["into grade.yml itself"]),
-        ({"github_event_pull_request_head_repo_fork": True, "env_COURSE_REPOSITORY": "a/b"}, []),
     ],
 )
 def test_workflow_in_fork_fails_unless_course_repository_is_set(
@@ -71,12 +69,34 @@ def test_steps_read_settings_from_job_env_and_not_from_repository_variables() ->
     assert "vars." not in str(JOB["steps"])
 
 
+def test_only_checkouts_get_the_secret_and_submissions_run_in_a_container() -> None:
+    assert "secrets." not in str(JOB["env"])
+    assert [step["name"] for step in JOB["steps"] if "secrets." in str(step)] == [
+        "Take the submissions",
+        "Take the course",
+    ]
+    commands = [step["run"] for step in JOB["steps"] if "run" in step]
+    assert not any("${{" in command for command in commands)
+    assert ["--sandbox container" in command for command in commands if "aurora-lab grade" in command] == [
+        True
+    ]
+
+
+@pytest.mark.parametrize("is_link", [True, False])
+def test_submissions_folder_must_not_be_a_link(tmp_path: Path, is_link: bool) -> None:
+    (tmp_path / "handed-in").mkdir()
+    folder = tmp_path / "handed-in" / "submissions"
+    folder.symlink_to("../course/solutions") if is_link else folder.mkdir()
+    (step,) = (step for step in JOB["steps"] if "link" in step["name"])
+    assert run_command(["bash", "-e", "-c", step["run"]], cwd=tmp_path, timeout=10).returncode == is_link
+
+
 def test_workflow_is_valid_and_has_read_only_permissions() -> None:
     workflow = yaml.safe_load(WORKFLOW.read_text())
     # YAML parses the key `on` as a boolean. GitHub doesn't.
     assert set(workflow) == {"name", True, "permissions", "jobs"}
     assert workflow["permissions"] == {"contents": "read"}
-    assert "pull_request_target" not in workflow[True]
+    assert set(workflow[True]) == {"push", "workflow_dispatch"}  # A learner can start neither.
     steps = workflow["jobs"]["grade"]["steps"]
     assert all(("uses" in step) != ("run" in step) for step in steps)
     checkouts = [step["with"] for step in steps if step.get("uses", "").startswith("actions/checkout")]
@@ -97,7 +117,7 @@ def test_workflow_commands_write_summary_and_skip_symlinks(tmp_path: Path) -> No
         folder = tmp_path / steps[name].get("working-directory", ".")
         command = steps[name]["run"]
         # The folder is a symlink here, and `..` must mean the link's parent.
-        command = command.replace("../", f"{tmp_path}/")
+        command = command.replace("../", f"{tmp_path}/").replace("--sandbox container", "")
         result = run_command(["bash", "-e", "-c", command], cwd=folder, env=environment, timeout=120)
         assert result.returncode == (name == "Grade"), result.stderr
         assert name != "Grade" or "05_link.ipynb: it is a link" in result.stderr
