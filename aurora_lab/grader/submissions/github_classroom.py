@@ -1,5 +1,6 @@
-"""Finds the owners of GitHub Classroom's repositories, which are named ASSIGNMENT-USER or ASSIGNMENT-TEAM.
+"""Finds the owners of a class's repositories on GitHub, which are named ASSIGNMENT-USER or ASSIGNMENT-TEAM.
 
+Classroom 50 begins ASSIGNMENT with the classroom's name.
 Both halves may have hyphens. `gh classroom clone student-repos` puts the repositories in ASSIGNMENT-submissions/,
 which gives the assignment's name. Elsewhere, it is the prefix that leaves most of the roster's user names.
 """
@@ -17,7 +18,7 @@ CLONE_FOLDER_SUFFIX = "-submissions"
 
 def identify_repository_owners(paths: Sequence[Sequence[str]], roster: Roster) -> list[Submitter | None]:
     """Return the owner for each path, which is a list of folders, or None if it isn't in such a repository."""
-    column = roster.find_column("github")
+    column = roster.github_column
     users = {
         user: Submitter(roster.display_name(row), roster.stable_id(row))
         for row in roster.person_rows()

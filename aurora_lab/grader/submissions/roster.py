@@ -196,6 +196,12 @@ class Roster:
         return min(self._find_columns(EXPORT_KEYWORDS[kind]), default=None)
 
     @cached_property
+    def github_column(self) -> int | None:
+        """The column of GitHub user names. Classroom 50 calls it `username`, beside `github_id`."""
+        logins = self._find_columns(["username"]) if self._find_columns(["githubid"]) else []
+        return next(iter(self._find_columns(EXPORT_KEYWORDS["github"]) or logins), None)
+
+    @cached_property
     def assignment_column(self) -> int | None:
         """The column for the points, if this is an export of one assignment rather than of a whole gradebook."""
         if self.is_moodle_worksheet or self.find_column("maximum") is not None:
@@ -292,7 +298,7 @@ class Roster:
             CANVAS: find(["id"]) if self.maxima_rows or find(["sisuserid", "sisloginid"]) else [],
             MOODLE: [] if participants is None or self.assignment_column is None else [participants],
             GRADESCOPE: find(["sid", "email"]) if find(["sid"]) else [],
-            GITHUB: find(EXPORT_KEYWORDS["github"]),
+            GITHUB: [] if self.github_column is None else [self.github_column],
             BLACKBOARD: logins,
             ILIAS: logins,
             SAKAI: logins,

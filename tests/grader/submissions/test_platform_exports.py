@@ -375,6 +375,27 @@ def test_classroom_roster_matches_whole_user_names_only(
     assert "| b-lee | 00 | 4 of 6 | not in the roster |" in read_section(tmp_path, "Learners")
 
 
+def test_classroom_50_repositories_are_matched_to_its_roster(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    header = ["username", "first_name", "last_name", "email", "section", "github_id"]
+    export = replace(
+        github_classroom(),
+        argument="databases_submissions_2026_12_02_T_14_30_45",
+        roster=[header, *([LOGINS[n], "Learner", f"No{n}", "", "", f"90{n}"] for n in range(6))],
+        paths={n: f"db-fall-lesson-00-{LOGINS[n]}/{file_name(n)}" for n in POINTS},
+        other_files={"scores.csv": "username,score"},
+        options=(),
+    )
+    stub_grading(monkeypatch)
+    download(tmp_path, export)
+    exit_code, output = grade(tmp_path, export, "--sandbox", "limits")
+    assert exit_code == 0, output
+    assert [row[-1] for row in read_gradebook(tmp_path, export)[1:]] == [
+        str(POINTS.get(n, "")) for n in range(6)
+    ]
+
+
 @pytest.mark.parametrize("pattern", ["", "assignment_80466_export/*"])
 def test_gradescope_group_shares_its_mark_and_deadline_uses_the_lists_times(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, pattern: str
