@@ -63,7 +63,7 @@ from aurora_lab.grader.submissions.run import (
     grade_submissions,
     prepare_run,
 )
-from aurora_lab.grader.submissions.similarity import find_similar_submissions
+from aurora_lab.grader.submissions.similarity import find_similar_submissions, find_solution_copies
 from aurora_lab.grader.submissions.teams import Teams, read_teams
 
 EXIT_INTERRUPTED = 130
@@ -499,14 +499,14 @@ def _report_similar_submissions(
 ) -> None:
     """Report similar submissions. They go in a separate file, because learners may see the other reports."""
     paths = find_places()
-    # Skip personalized lessons, where two learners who got the same names would look similar.
+    # In personalized lessons, two learners who got the same names would look similar.
     personalized = lessons_with_variants(paths.checks) if run.variants else ()
-    for lesson in sorted(run.lessons.intersection(paths.lesson_numbers()).difference(personalized)):
+    for lesson in sorted(run.lessons.intersection(paths.lesson_numbers())):
         submissions = [item for item in learners.submissions if item.lesson == lesson]
         by_author = [(teams.find_team(item) or learners.learner_for(item).name, item) for item in submissions]
-        similarities = (
-            find_similar_submissions(lesson, by_author, run.fingerprints) if len(by_author) > 1 else []
-        )
+        similarities = find_solution_copies(lesson, by_author)
+        if len(by_author) > 1 and lesson not in personalized:
+            similarities += find_similar_submissions(lesson, by_author, run.fingerprints)
         text = "\n".join(
             [
                 *similarities,

@@ -13,12 +13,15 @@ from __future__ import annotations
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import combinations
 from pathlib import Path
 
-from aurora_lab.course.formats.editions import list_editions
+from aurora_lab.course.formats.cell_roles import code_lines
+from aurora_lab.course.formats.editions import list_editions, read_edition, read_solutions
+from aurora_lab.course.formats.lesson_source import SOLUTION_BEGIN
+from aurora_lab.course.formats.notebooks import NotebookError
 from aurora_lab.course.formats.plaintext import read_lesson_file
 from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.grader.report import Submission
@@ -34,6 +37,7 @@ MIN_SHARED_EXERCISES = 3
 MIN_SHARED_FRACTION = 0.6
 """The minimum share of common trigrams, relative to the submission that has more of them."""
 MIN_SHARED_FINGERPRINTS = 2
+MIN_SOLUTION_TRIGRAMS = 16
 FINGERPRINT_PATTERNS = (
     re.compile(rb'id": ?"([0-9a-f-]{32,36})"'),
     re.compile(rb":(\d\d:\d\d\.\d{3}(?!000)\d{3})"),
@@ -89,6 +93,45 @@ def find_similar_submissions(
             f"{', '.join(shared_exercises)}."
         )
     return [f"Similar work in lesson {lesson}: the submissions of {finding}" for finding in findings]
+
+
+def find_solution_copies(lesson: str, submissions: Iterable[tuple[str, Submission]]) -> list[str]:
+    """Return a line for each owner who has handed in the course's solved notebook, or all of its answers."""
+    editions = list(_read_solution_code(lesson))
+    findings = {}
+    for owner, submission in submissions:
+        answers = {result.exercise: result.answer for result in submission.results if result.passed}
+        if marked := [exercise for exercise, answer in answers.items() if SOLUTION_BEGIN in answer]:
+            findings[owner] = f"has the solved notebook's markers in {', '.join(marked)}"
+        elif len(answers) >= MIN_SHARED_EXERCISES and any(_is_copy(answers, edition) for edition in editions):
+            findings[owner] = f"has the course's solutions line for line in {', '.join(answers)}"
+    return [
+        f"Copied solutions in lesson {lesson}: the submission of {owner} {text}."
+        for owner, text in findings.items()
+    ]
+
+
+def _read_solution_code(lesson: str) -> Iterator[dict[str, tuple[frozenset[str], int]]]:
+    """Yield for each edition its solutions' lines, each with the number of trigrams that learners aren't given."""
+    course = find_places()
+    hints = [path.read_text(encoding="utf-8") for path in course.check_files(lesson)]
+    for edition in list_editions(course, lesson):
+        with suppress(CourseError, NotebookError):  # a course for learners has no solutions
+            solutions = read_solutions(edition, lesson)
+            texts = [*hints, *(cell.source for cell in read_edition(edition, lesson).cells)]
+            given = set().union(*map(_extract_trigrams, texts))
+            yield {
+                name: (code_lines(text), len(_extract_trigrams(text) - given))
+                for name, text in solutions.items()
+            }
+
+
+def _is_copy(answers: Mapping[str, str], solutions: Mapping[str, tuple[frozenset[str], int]]) -> bool:
+    """An obvious answer is the same as the solution, too, so there has to be enough wording that isn't obvious."""
+    is_same = all(
+        name in solutions and code_lines(text) == solutions[name][0] for name, text in answers.items()
+    )
+    return is_same and sum(solutions[name][1] for name in answers) >= MIN_SOLUTION_TRIGRAMS
 
 
 def _course_features(lesson: str) -> tuple[set[str], set[bytes]]:

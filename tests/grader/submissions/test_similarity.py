@@ -19,7 +19,7 @@ from aurora_lab.course.formats.lesson_source import strip_solution_markers
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.submissions import similarity
-from aurora_lab.grader.submissions.similarity import find_similar_submissions
+from aurora_lab.grader.submissions.similarity import find_similar_submissions, find_solution_copies
 from support.fakes.script import patch_imports
 from support.grader.graded_class import GradedClass, make_results
 
@@ -150,3 +150,20 @@ def test_copies_of_one_notebook_file_are_reported_except_within_team(tmp_path: P
 def test_warning_quotes_learner_names_that_contain_commas() -> None:
     (warning,) = similarity_warnings(dict.fromkeys(("Lee, Bo", "Smith, Ann"), personal_answers("ann")))
     assert "of “Lee, Bo” and “Smith, Ann” have" in warning
+
+
+@pytest.mark.parametrize(
+    ("changed", "solved", "finding"),
+    [
+        ({}, 6, "has the course's solutions line for line in 05.1, 05.2, 05.3,"),
+        ({"05.2": "### BEGIN SOLUTION\nmine"}, 6, "has the solved notebook's markers in 05.2."),
+        ({"05.2": "mine"}, 6, ""),
+        ({}, 2, ""),
+    ],
+)
+def test_copy_of_the_courses_solutions_gets_one_line(changed: Answers, solved: int, finding: str) -> None:
+    results = [
+        replace(each, answer={**SOLVED, **changed}[each.exercise]) for each in make_results("05", solved)
+    ]
+    lines = find_solution_copies("05", [("Ann", Submission("", results=results))] * 2)
+    assert [f"the submission of Ann {finding}" in line for line in lines] == [True] * bool(finding)
