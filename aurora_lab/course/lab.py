@@ -176,6 +176,9 @@ class Lab(LabHelpers, MySqlHelpers):
         metadata = self._exercise_metadata(exercise)
         record = self._lesson_record(exercise)
         record.record_evidence(exercise, self._collect_evidence(metadata))
+        if is_being_graded(self._home):  # The request raises unless the check passes.
+            self._checker.request(op="check", exercise=exercise)
+            return Card(Status.PASS, format_passed_title(exercise, metadata["title"]), passed=True)
         evidence = record.entry(exercise).get("evidence", {})
         if edition := self._open_edition(exercise).edition:
             evidence = {**evidence, EDITION_EVIDENCE: edition}

@@ -12,11 +12,13 @@ import sys
 
 def main(socket_path: str, aws_path: str) -> None:
     """Forward the call to the server. Exec the real AWS CLI if the server can't handle the call."""
-    connection = None if "help" in sys.argv or _has_startup_settings() else _send_request(socket_path)
+    needs_own_process = "help" in sys.argv or _has_startup_settings() or _has_further_descriptors()
+    connection = None if needs_own_process else _send_request(socket_path)
     if connection is None:
         os.execv(aws_path, [aws_path, *sys.argv[1:]])
     for signum in (_signal.SIGINT, _signal.SIGTERM, _signal.SIGHUP, _signal.SIGQUIT):
-        _signal.signal(signum, lambda signum, _: connection.send(bytes([signum])))
+        if _signal.getsignal(signum) != _signal.SIG_IGN:  # as under nohup
+            _signal.signal(signum, lambda signum, _: connection.send(bytes([signum])))
     response = b""
     while not response.endswith(b"\n"):
         chunk = connection.recv(16)
@@ -38,6 +40,14 @@ def _has_startup_settings() -> bool:
         return True
     # This folder may hold a learner's aliases, service models and sessions.
     return os.path.exists(os.path.expanduser("~/.aws"))
+
+
+def _has_further_descriptors() -> bool:
+    """Return whether the caller has passed more than the standard streams, as for `file://<(…)`."""
+    try:
+        return len(os.listdir("/dev/fd")) > 4  # The listing itself takes one.
+    except OSError:
+        return True
 
 
 def _send_request(socket_path: str) -> _socket.socket | None:

@@ -8,6 +8,7 @@ access.
 
 from __future__ import annotations
 
+import atexit
 import contextlib
 import functools
 import locale
@@ -26,6 +27,10 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
+from aurora_lab.emulator.client.launchers import DEFAULT_PROFILE_SECTION, PLUGINS_SECTION
+
+LAB_CONFIG = f"{PLUGINS_SECTION}\n{DEFAULT_PROFILE_SECTION}"
+"""The AWS config file that a learner has. Without its plugin, some calls would go to AWS."""
 BACKLOG = 64
 MAX_REQUEST_BYTES = 4 << 20
 READ_TIMEOUT_SECONDS = 5.0
@@ -68,7 +73,7 @@ class LoadedCli:
     modules: dict[str, ModuleType]
     finders: list[Any]
     driver: Any
-    """A prebuilt driver with the RDS service model loaded, for calls without config files."""
+    """A prebuilt driver with the RDS service model loaded, for calls with the lab's config file."""
 
     def run(self, environment: Mapping[str, str]) -> int:
         """Activate the AWS CLI's modules in this process, run it, and return the exit code."""
@@ -78,7 +83,7 @@ class LoadedCli:
         # The CLI sets this variable when it is imported.
         os.environ["AWS_DATA_PATH"] = str(Path(str(sys.modules["awscli"].__file__)).parent / "data")
         driver_module: Any = sys.modules["awscli.clidriver"]
-        if _has_empty_config(environment):
+        if _has_lab_config(environment):
             driver_module.create_clidriver = lambda: self.driver
         return int(driver_module.main())
 
@@ -89,11 +94,13 @@ def load_cli() -> LoadedCli:
     saved_modules = _pop_aws_modules()
     finders = list(sys.meta_path)
     environment = dict(os.environ)
-    os.environ.update(dict.fromkeys(CONFIG_FILE_VARIABLES, os.devnull))  # ignore the user's config files
     try:
         from awscli import clidriver  # type: ignore[import-untyped] # noqa: PLC0415 - slow import
 
-        driver = clidriver.create_clidriver()
+        with tempfile.NamedTemporaryFile("w", buffering=1) as config:
+            config.write(LAB_CONFIG)
+            os.environ.update(dict.fromkeys(CONFIG_FILE_VARIABLES, config.name))
+            driver = clidriver.create_clidriver()
         driver._get_command_table()["rds"]._get_command_table()
         loader = driver.session.get_component("data_loader")
         loader.load_data_with_path("endpoints")
@@ -109,14 +116,14 @@ def load_cli() -> LoadedCli:
         os.environ.update(environment)
 
 
-def _has_empty_config(environment: Mapping[str, str]) -> bool:
-    """Return whether the AWS CLI's config files are empty or missing, as they are in the lab."""
-    files = [Path(environment.get(name, "")) for name in CONFIG_FILE_VARIABLES]
-    if any(name in environment for name in PROFILE_VARIABLES) or not all(
-        name in environment for name in CONFIG_FILE_VARIABLES
-    ):
+def _has_lab_config(environment: Mapping[str, str]) -> bool:
+    """Return whether the AWS CLI's settings are the ones with which the prebuilt driver was made."""
+    if any(name in environment for name in PROFILE_VARIABLES):
         return False
-    return not any(file.exists() and file.stat().st_size for file in files)
+    try:
+        return all(Path(environment[name]).read_text() == LAB_CONFIG for name in CONFIG_FILE_VARIABLES)
+    except (KeyError, OSError, ValueError):
+        return False
 
 
 def _pop_aws_modules() -> dict[str, ModuleType]:
@@ -217,6 +224,7 @@ def _recv_exactly(connection: socket.socket, size: int) -> bytes:
 
 def _run_cli_and_exit(request: CliRequest, caller_fds: list[int]) -> None:
     code = 255
+    atexit._clear()  # They are the server's.
     try:
         code = _run_cli_as_caller(request, caller_fds)
     except SystemExit as error:
@@ -224,6 +232,7 @@ def _run_cli_and_exit(request: CliRequest, caller_fds: list[int]) -> None:
     except BaseException:
         traceback.print_exc()
     finally:
+        atexit._run_exitfuncs()
         for stream in (sys.stdout, sys.stderr):
             with contextlib.suppress(OSError, ValueError):
                 stream.flush()

@@ -88,7 +88,7 @@ class Result:
     core: tuple[str, ...] = ()
     """The core exercises of the notebook's edition. Empty if the current edition's core applies."""
     note: str = ""
-    """Why the grader may have awarded too little, for the learner and the teacher."""
+    """Why the grader may have awarded too little or, after a pass, which cell had broken the answer."""
 
     @property
     def is_extra(self) -> bool:

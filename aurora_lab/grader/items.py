@@ -185,7 +185,8 @@ class UnreadableNotebookItem(_GradedItem):
 class ExerciseItem(_GradedItem):
     """One exercise of a submission. Failures in earlier exercises don't cost it points.
 
-    `depends_on_earlier` says whether it needs the changes that earlier exercises make to the region.
+    `depends_on_earlier` says whether it needs the changes that earlier exercises make to the region. `is_skipped` says
+    that it is optional, and that its answer cell has no new code. A cell elsewhere may still solve it.
     """
 
     def __init__(
@@ -196,6 +197,7 @@ class ExerciseItem(_GradedItem):
         filled_in: bool,
         answered: bool,
         depends_on_earlier: bool = True,
+        is_skipped: bool = False,
         **kwargs: Any,
     ) -> None:
         super().__init__(**kwargs)
@@ -204,6 +206,7 @@ class ExerciseItem(_GradedItem):
         self.filled_in = filled_in
         self.answered = answered
         self.depends_on_earlier = depends_on_earlier
+        self.is_skipped = is_skipped
 
     def runtest(self) -> None:
         """Pass if the check passes. Errors in cells are only recorded."""
@@ -214,6 +217,9 @@ class ExerciseItem(_GradedItem):
             outcome = replace(
                 outcome, verdict=Verdict(self.exercise.id, False, BY_CHECKPOINT, seen, expected)
             )
+        if self.is_skipped and not (outcome.verdict.passed or outcome.error):
+            self.report(self._unanswered(), kind="exercise", max_points=self.exercise.points)
+            pytest.skip("It is optional, and not answered.")
         self.report(outcome, kind="exercise", max_points=self.exercise.points)
         if outcome.error:
             raise GraderFailedError(outcome.error)
@@ -243,8 +249,11 @@ class ExerciseItem(_GradedItem):
         if not self._may_depend_on(notebook.first_unsolved):
             notebook.first_unsolved = self.exercise.id
         if not (answered or error):
-            return Outcome(Verdict(self.exercise.id, False, NO_ANSWER, NO_ANSWER_MESSAGE), [], answered=False)
+            return self._unanswered()
         return Outcome(verdict, failures, notebook.in_doubt and can_earn_points, error, note=note)
+
+    def _unanswered(self) -> Outcome:
+        return Outcome(Verdict(self.exercise.id, False, NO_ANSWER, NO_ANSWER_MESSAGE), [], answered=False)
 
     def _may_depend_on(self, earlier: str) -> bool:
         """Return whether this exercise may depend on the exercise `earlier`, which may be "".

@@ -35,6 +35,7 @@ MESSAGE_OVERHEAD_BYTES = 300
 """The bytes that each message adds to a cell's output size, on top of its text."""
 MAX_STORED_CHARACTERS = 10_000
 """Longer outputs are truncated."""
+MAX_QUOTED_CHARACTERS = 70
 CHANNEL_PORT_KEYS = ("shell_port", "iopub_port", "stdin_port", "control_port", "hb_port")
 
 
@@ -212,3 +213,9 @@ def sanitize_line(text: str, max_length: int = 400) -> str:
     uncolored = re.sub(r"\x1b\[[0-9;]*[A-Za-z]", "", text[: 4 * max_length])
     line = " ".join("".join(character if character.isprintable() else " " for character in uncolored).split())
     return line if len(line) <= max_length else f"{line[: max_length - 1]}…"
+
+
+def quote_first_line(source: str) -> str:
+    """Return a cell's first line of code, in a form that can stand between backticks."""
+    lines = (line.strip() for line in source.splitlines() if not line.lstrip().startswith(("#", "%%")))
+    return sanitize_line(next(filter(None, lines), "")[:MAX_QUOTED_CHARACTERS]).replace("`", "'")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
+from typing import Any
 
 from aurora_lab.grader import aws_server
 
@@ -40,7 +41,8 @@ def main(arguments: list[str]) -> None:
     sys.path.insert(site_package_indexes[0] if site_package_indexes else 0, "")
     from ipykernel import kernelapp  # noqa: PLC0415 - the AWS CLI server doesn't need it
 
-    kernelapp.launch_new_instance(
+    application: Any = kernelapp.IPKernelApp.instance()
+    application.initialize(
         argv=[
             "-f",
             connection_file,
@@ -48,6 +50,9 @@ def main(arguments: list[str]) -> None:
             "--HistoryManager.hist_file=:memory:",
         ]
     )
+    # A learner who restarts the kernel with `exit()` runs the cells above again, so here the kernel just lives on.
+    application.shell.unobserve_all("exit_now")
+    application.start()
 
 
 if __name__ == "__main__":

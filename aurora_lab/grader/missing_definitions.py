@@ -33,11 +33,11 @@ def add_missing_definitions(blocks: Iterable[ExerciseBlock], sources: Sequence[s
     known_names = set(dir(builtins))
     for block in blocks:
         for cell in (*block.before_answer, *block.answer, *block.after_answer):
-            known_names |= _defined_and_used_names(cell.source)[0]
+            known_names |= defined_and_used_names(cell.source)[0]
         missing_names = {
             name
             for cell in (*block.answer, *block.retry_cells)
-            for name in _defined_and_used_names(cell.source)[1]
+            for name in defined_and_used_names(cell.source)[1]
         } - known_names
         if missing_names and (
             statements := list(_resolve_definitions(missing_names, definitions(), known_names))
@@ -45,7 +45,7 @@ def add_missing_definitions(blocks: Iterable[ExerciseBlock], sources: Sequence[s
             source = "\n".join(["# From other cells of this notebook:", *statements])
             block.before_answer.append(CodeCell(source, "answer", block.exercise))
         for cell in block.below_check:
-            known_names |= _defined_and_used_names(cell.source)[0]
+            known_names |= defined_and_used_names(cell.source)[0]
 
 
 def _resolve_definitions(
@@ -59,7 +59,7 @@ def _resolve_definitions(
             # After an unsolved exercise, the grader runs the solved lesson, which may already have defined the name.
             yield f"if {name!r} not in globals():\n{textwrap.indent(definitions[name], '    ')}"
         elif name in definitions and name not in known_names:
-            defined, used = _defined_and_used_names(definitions[name])
+            defined, used = defined_and_used_names(definitions[name])
             known_names.add(name)
             stack += [(name, True), *((dependency, False) for dependency in sorted(used - defined))]
 
@@ -76,7 +76,7 @@ def _find_definitions(sources: Iterable[str]) -> dict[str, str]:
     return definitions
 
 
-def _defined_and_used_names(source: str) -> tuple[set[str], set[str]]:
+def defined_and_used_names(source: str) -> tuple[set[str], set[str]]:
     """Return the names that a cell defines and those that it uses.
 
     If the cell doesn't parse, every word counts as defined.

@@ -5,8 +5,8 @@ from __future__ import annotations
 import importlib
 import re
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import ExitStack
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, suppress
 from dataclasses import replace
 from typing import Any
 
@@ -19,6 +19,7 @@ from nbval.plugin import IPyNbCell, IPyNbFile, NbCellError  # type: ignore[impor
 
 from aurora_lab.common.environment import isolated_environment
 from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.compat.old_notebooks import EDITION_EVIDENCE
 from aurora_lab.course.checking.verdicts import NOT_AVAILABLE, REGION_GONE, TOO_SLOW, Verdict, run_check
 from aurora_lab.course.checkpoints.replay import Replay, Stop, plan_replay
@@ -27,7 +28,7 @@ from aurora_lab.course.exercises import CheckLoadError, Exercise, Lesson, Wrong,
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.answer_transcript import AnswerTranscript, format_outputs
 from aurora_lab.course.formats.answers import CodeCell, ExerciseBlock, merge_answers
-from aurora_lab.course.formats.cell_matching import detect_lesson
+from aurora_lab.course.formats.cell_matching import ONLY_LAB_CALLS, detect_lesson
 from aurora_lab.course.formats.editions import read_edition, read_stamp, select_edition
 from aurora_lab.course.formats.lesson_source import LEARNER_ROLES
 from aurora_lab.course.formats.notebooks import Notebook, NotebookError
@@ -39,6 +40,7 @@ from aurora_lab.course.formats.own_words import (
 from aurora_lab.course.places import CourseError, CoursePaths, find_places
 from aurora_lab.course.region_view import RegionGoneError, RegionView, SqlError
 from aurora_lab.grader.copied_values import CopiedValueTranslator
+from aurora_lab.grader.differences import describe_differences
 from aurora_lab.grader.forked import SharedResources
 from aurora_lab.grader.fresh_region import GRADING_SCALE, FreshRegion, fresh_region
 from aurora_lab.grader.items import (
@@ -52,9 +54,17 @@ from aurora_lab.grader.items import (
     save_report,
     try_trailing_cells,
 )
-from aurora_lab.grader.kernel import GradingKernel, KernelDiedError, OutputLimitError, sanitize_line
+from aurora_lab.grader.kernel import (
+    MAX_QUOTED_CHARACTERS,
+    GradingKernel,
+    KernelDiedError,
+    OutputLimitError,
+    quote_first_line,
+    sanitize_line,
+)
 from aurora_lab.grader.lesson_info import read_core
 from aurora_lab.grader.missing_definitions import add_missing_definitions
+from aurora_lab.grader.placeholders import Placeholders
 from aurora_lab.grader.runs import Runs
 from aurora_lab.grader.sandbox.base import MEBIBYTE, ResourceLimits
 from aurora_lab.grader.sandbox.factory import create_sandbox
@@ -88,7 +98,6 @@ UNKNOWN_EDITION_NOTE = (
     "This grader's course doesn't have the notebook's edition of the lesson ({}), so it used the most similar one. "
     "If the notebook is newer, update the course and grade it again."
 )
-MAX_QUOTED_CHARACTERS = 70
 
 
 def preload() -> None:
@@ -124,9 +133,10 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
     _given_failure_count = 0
     given_cell_failed = False
     """Whether one of the lesson's own cells has failed before the current answer."""
-    has_retried = False
-    """Whether this run's region has been replaced by one with the solutions."""
+    retried_exercise = ""
+    """The exercise for which this run's region was last replaced by one with the solutions."""
     _missing_retry_reason = ""
+    _is_check_cell_running = False
     _edition = ""
     _edition_note = ""
     _runs: Runs | None = None
@@ -183,6 +193,8 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
         self.unanswered_cells = {block.exercise: block.answer for block in self._lesson_blocks}
         self.blocks: Sequence[ExerciseBlock] = read_as_written(self.nb, lesson)
         self._programs = self.blocks, merge_answers(self.nb, lesson)
+        optional = notebooks.lesson_metadata(lesson).get("extras", ())
+        self._skipped = set(optional) - {block.exercise for block in self._programs[1] if block.is_tried}
         for program in self._programs:
             self._prepare_program(program)
 
@@ -215,11 +227,7 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
 
     def _exercise_items(self) -> Iterator[pytest.Item]:
         last_exercise = self.config.option.grade_until
-        filled_in = {
-            notebooks.cell_mark(cell).get("exercise")
-            for cell in self.nb.cells
-            if notebooks.cell_mark(cell).get("role") == "answer" and notebooks.has_checkpoint_answer(cell)
-        }
+        filled_in = set(map(notebooks.find_filled_in_exercise, self.nb.cells))
         exercise_items = []
         for block in self.blocks:
             if not block.exercise:
@@ -246,6 +254,7 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
             exercise=exercise,
             filled_in=filled_in,
             answered=block.is_answered(self.unanswered_cells[exercise.id]),
+            is_skipped=exercise.id in self._skipped,
         )
 
     def _wrong_answer_items(self, block: ExerciseBlock, exercise: Exercise) -> Iterator[pytest.Item]:
@@ -279,10 +288,10 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
         self._run_count = 0
         self.start_over(self.blocks)
 
-    def start_over(self, blocks: Sequence[ExerciseBlock]) -> None:
+    def start_over(self, blocks: Sequence[ExerciseBlock], start: int = 0) -> bool:
         self.blocks = blocks
         self.first_unsolved = ""
-        self.has_retried = False
+        self.retried_exercise = ""
         self.recheck_passes: dict[str, Verdict] = {}
         self._passed: set[str] = set()
         self.transcripts: defaultdict[str, AnswerTranscript] = defaultdict(AnswerTranscript)
@@ -291,8 +300,17 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
         self._run_count += 1
         self.config.stash[REPORT_KEY]["time_factor"] = factor * self._run_count
         save_report(self.config)
+        if start:
+            return self.reset_to_solved_state(blocks[start])
         self._region_stack.close()
         self._start_region()
+        return True
+
+    def read_solutions(self, exercise: str) -> Mapping[str, str] | None:
+        if not self.config.option.grade_without_solutions:
+            with suppress(CourseError, NotebookError):  # such as an installed course
+                return self.plan_fallback(exercise).answers
+        return None
 
     def judge(self, item: ExerciseItem) -> Outcome:
         if self._runs is None:
@@ -300,7 +318,12 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
         outcome = self._runs.judge(item.exercise.id)
         if outcome.verdict.passed or not outcome.answered:
             return outcome
-        return replace(outcome, note=f"{outcome.note} {self._edition_note}".strip())
+        verdict = outcome.verdict
+        transcript = self._runs.transcripts[item.exercise.id].as_dict()
+        differences = describe_differences(
+            verdict.name, verdict.seen, *outcome.failures, *transcript.values()
+        )
+        return replace(outcome, note=" ".join(filter(None, [outcome.note, differences, self._edition_note])))
 
     def run_trailing_cells(self, block: ExerciseBlock) -> list[str]:
         if self._runs is not None and self._runs.trailing_failures is not None:
@@ -331,6 +354,7 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
         """True until learner code runs in this region. Until then, no failure can be the learner's."""
         self._setup_error = ""
         self._follows_answer = False
+        self._follows_scratch = False
 
     def teardown(self) -> None:
         self._region_stack.close()
@@ -375,7 +399,7 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
             self._missing_retry_reason = TOO_LATE
             return False
         previous = self._lesson_blocks[order.index(block.exercise) - 1]
-        self.has_retried = True
+        self.retried_exercise = block.exercise
         self._region_stack.close()
         self._start_region()
         options = self.config.option
@@ -408,6 +432,7 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
         self._given_cells = [cell for earlier in earlier_blocks for cell in _given_cells_in(earlier)]
         if succeeded:
             self.first_unsolved = ""
+            self._passed |= self.started_exercises
             self.transcripts.pop(block.exercise, None)
         return succeeded
 
@@ -418,8 +443,9 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
     def _restart_kernel(self) -> None:
         """Start a new kernel, and rerun the lesson's given cells up to this point."""
         self._stop_kernel()
+        self._placeholders = Placeholders(self.unanswered_cells)
         try:
-            self.kernel = self.environment.start_kernel()
+            self.kernel = self.environment.start_kernel(self._passes_for_notebook)
         except KernelDiedError as error:
             self.in_doubt = True
             message = f"No kernel could be started. {error}"
@@ -461,13 +487,16 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
                 "real-aws",
                 SOLUTION_ROLE,
             )
+            self._follows_scratch = cell.is_scratch or (self._follows_scratch and cell.role != "check")
             try:
                 failure = self._run_cell(cell)
             except CellAbortedError as error:
                 self._record_setup_error(str(error))
                 raise
-            if failure:
-                failures.append(f"the {cell.role} cell: {failure}")
+            # If the answer is in a cell above, an error in the untouched answer cell isn't the learner's.
+            is_excused = self._follows_scratch and not self.first_unsolved
+            if failure and not (is_excused and self._placeholders.is_untouched(cell)):
+                failures.append(f"the {_describe_cell(cell)}: {failure}")
                 self.in_doubt |= self._is_first_try and bool(TIMEOUT_ERROR_PATTERN.search(failure))
                 if cell.role == "given":
                     self._given_failure_count += 1
@@ -476,7 +505,7 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
 
     def _recheck(self, exercise: str) -> None:
         """Check an exercise where the learner calls its check once more. After a retry, a solution might pass it."""
-        if not (self.has_retried or exercise in self._passed):
+        if not (self.retried_exercise or exercise in self._passed):
             self.run_cells(next(block for block in self.blocks if block.exercise == exercise).after_answer)
             if (verdict := self.check_exercise(self.lesson[exercise], wait=True)).passed:
                 self.recheck_passes[exercise] = verdict
@@ -487,18 +516,18 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
             failure = self._run_with_nbval(cell)
         except KernelDiedError as error:
             self._stop_kernel()
-            message = f"The kernel died in the {cell.role} cell. {error}".strip()
+            message = f"The kernel died in the {_describe_cell(cell)}. {error}".strip()
             raise CellAbortedError(KERNEL_DIED, message) from error
         except OutputLimitError as error:
             self._stop_kernel()
             raise CellAbortedError(
-                TOO_MUCH_OUTPUT, f"The {cell.role} cell produced too much output. {error}"
+                TOO_MUCH_OUTPUT, f"The {_describe_cell(cell)} produced too much output. {error}"
             ) from error
         if self.timed_out:
             self.in_doubt |= self._may_need_more_time()
             seconds = self.config.option.nbval_cell_timeout
             message = (
-                f"The {cell.role} cell that begins with `{_quote_first_line(cell.source)}` was not done after "
+                f"The {_describe_cell(cell, quote=True)} was not done after "
                 f"{seconds:g} seconds and was stopped."
             )
             if last_lines := self._last_output.strip().splitlines():
@@ -536,7 +565,7 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
         kernel = self.kernel
         if kernel is None or not kernel.is_alive():
             raise KernelDiedError(kernel.process.exit_reason() if kernel else "")
-        source = cell.source
+        source = self._placeholders.skip_answered(cell)
         if cell.role in LEARNER_ROLES:
             copied = self.lesson[cell.exercise].copied if cell.exercise else None
             source = self._translator.translate(source, self.view, copied)
@@ -546,6 +575,7 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
         )
         runner.output_timeout = INTERRUPT_TIMEOUT_SECONDS
         self.timed_out = False
+        self._is_check_cell_running = cell.role == "check"
         self._retry_window.expired()  # the timeout samples the load factor only when it is polled
         try:
             runner.runtest()
@@ -561,8 +591,15 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
         finally:
             self._last_output = format_outputs(runner.test_outputs or ())
             self._translator.record_outputs(cell.stored_output, self._last_output)
-            if cell.role in LEARNER_ROLES:
-                self.transcripts[cell.exercise].add(cell.source, runner.test_outputs or ())
+            self._add_to_transcript(cell, runner.test_outputs or ())
+
+    def _add_to_transcript(self, cell: CodeCell, outputs: Iterable[Document]) -> None:
+        """Record what the learner wrote for an exercise up to its pass, without a map or card at the cell's end."""
+        if cell.role != "answer" or cell.exercise in self._passed or self._placeholders.is_untouched(cell):
+            return
+        if ONLY_LAB_CALLS.fullmatch(cell.source.rstrip().rpartition("\n")[2].partition("#")[0]):
+            outputs = [output for output in outputs if output["output_type"] != "execute_result"]
+        self.transcripts[cell.exercise].add(cell.source, outputs)
 
     def check_exercise(self, exercise: Exercise, *, wait: bool = False) -> Verdict:
         """Run the exercise's check against the region and the notebook's evidence.
@@ -581,6 +618,18 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
         self.in_doubt |= verdict.name == REGION_GONE or (self._is_first_try and unfinished)
         return verdict
 
+    def _passes_for_notebook(self, name: str) -> bool:
+        """Answer a `lab.check` in the learner's code, from another thread.
+
+        Variables are judged only at the exercise's own check. Otherwise a loop could try values until one passes.
+        """
+        exercise = self.lesson.exercises.get(name)
+        if exercise is None or self._is_check_cell_running:
+            return False
+        if exercise.variables:
+            return name in self._passed
+        return run_check(exercise, self.view, {EDITION_EVIDENCE: self._edition}).passed
+
     def record_result(self, result: dict[str, Any]) -> None:
         report = self.config.stash[REPORT_KEY]
         transcript = {}
@@ -597,9 +646,9 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
         )
 
 
-def _quote_first_line(source: str) -> str:
-    lines = (line.strip() for line in source.splitlines() if not line.lstrip().startswith(("#", "%%")))
-    return sanitize_line(next(filter(None, lines), "")[:MAX_QUOTED_CHARACTERS]).replace("`", "'")
+def _describe_cell(cell: CodeCell, *, quote: bool = False) -> str:
+    name = "cell" if cell.is_scratch else f"{cell.role} cell"
+    return f"{name} that begins with `{quote_first_line(cell.source)}`" if quote or cell.is_scratch else name
 
 
 def _is_drill(cell: CodeCell) -> bool:

@@ -1,7 +1,7 @@
 """The environment in which a submission runs: its copy of the region's home, its folders and its kernels.
 
-The submission's home differs from the region's in three ways. It has no token, key or state. Its checks only reply
-"noted", because the grader runs the real checks outside the sandbox. Whatever is written there is untrusted.
+The submission's home differs from the region's in three ways. It has no token, key or state. Its checks give no
+feedback, because the grader runs the real checks outside the sandbox. Whatever is written there is untrusted.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ import shutil
 import stat
 import sysconfig
 import tempfile
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -21,7 +21,7 @@ from typing import Any
 from aurora_lab.common.environment import Audience
 from aurora_lab.common.home import Home, derive_undo_key
 from aurora_lab.common.ports import is_port_free
-from aurora_lab.course.checking.checker import describe_exercise, grading_info_path
+from aurora_lab.course.checking.checker import GRADER_SOCKET_ENV_VAR, describe_exercise, grading_info_path
 from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.iac.terraform import ensure_terraform
 from aurora_lab.course.kernel.kernel_connection import find_psql_folder
@@ -34,6 +34,7 @@ from aurora_lab.emulator.runtime import ownership
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.mysql.binaries import default_version, ensure_mysql_binaries
 from aurora_lab.grader import aws_server
+from aurora_lab.grader.check_server import CheckServer
 from aurora_lab.grader.forked import INHERITED_VARIABLES
 from aurora_lab.grader.fresh_region import FreshRegion
 from aurora_lab.grader.kernel import (
@@ -90,7 +91,8 @@ class SubmissionEnvironment:
         self._private_folder = Path(tempfile.mkdtemp(prefix="notes-", dir=region.folder))
         self.shared_folder = region.folder / "share"
         self.home = Home(self.shared_folder / "home")
-        self.work_folder = self.shared_folder / "work"
+        self.work_folder = self.shared_folder / "user" / "aurora-lab"
+        """`~/aurora-lab`, as on a learner's machine."""
         self._notebook_variables: dict[str, str] = {}
         self._create_home()
 
@@ -106,8 +108,8 @@ class SubmissionEnvironment:
         for written in self.shared_folder.rglob("*"):
             self.sandbox.chown_to_user(written)
 
-    def start_kernel(self) -> GradingKernel:
-        """Start a kernel in the sandbox. Raise KernelDiedError or SandboxError.
+    def start_kernel(self, is_passed: Callable[[str], bool] = lambda _exercise: False) -> GradingKernel:
+        """Start a kernel in the sandbox, whose `lab.check` asks `is_passed`. Raise KernelDiedError or SandboxError.
 
         The files of earlier kernels are kept, unless they exceed the limits.
         """
@@ -129,6 +131,8 @@ class SubmissionEnvironment:
             aws_server.install_client(
                 folder / "bin", folder / "aws", Path(sysconfig.get_path("scripts")) / "aws"
             )
+        shutil.copyfile(Path(__file__).with_name("uv.sh"), folder / "bin" / "uv")
+        (folder / "bin" / "uv").chmod(0o755)
         for program in self._mysql_programs:
             mysql_by_address.install_launcher(folder / "bin", program)
         bridge = (
@@ -136,9 +140,10 @@ class SubmissionEnvironment:
             if self.sandbox.has_private_network
             else None
         )
+        check_server = CheckServer(folder / "c", is_passed)
         for path in (folder, connection_file):
             self.sandbox.chown_to_user(path)
-        environment = self._kernel_environment(folder / "bin")
+        environment = self._kernel_environment(folder / "bin") | {GRADER_SOCKET_ENV_VAR: str(folder / "c")}
         if self._terraform:
             environment = self._terraform.environment(folder / "bin", environment)
         job = SandboxJob(
@@ -153,7 +158,7 @@ class SubmissionEnvironment:
             visible=self._program_folders(),
         )
         connection_info = json.loads(connection_file.read_text())
-        process = _KernelWithCleanup(self.sandbox.start(job), bridge, folder)
+        process = _KernelWithCleanup(self.sandbox.start(job), bridge, check_server, folder)
         return GradingKernel(process, connection_info)
 
     def read_evidence(self, exercise: str) -> dict[str, Any]:
@@ -187,12 +192,13 @@ class SubmissionEnvironment:
             self.home.folder,
             self.home.certificates,
             grading_info_file.parent,
+            self.work_folder.parent,
             self.work_folder,
         ):
             folder.mkdir(mode=0o700)
         self._write_region_info(self.region.info.fault_key)
         shutil.copyfile(self.region.home.ca_file, self.home.ca_file)
-        (self.home.folder / "aws-config").touch()
+        (self.home.folder / "aws-config").write_text(aws_server.LAB_CONFIG)
         redacted = {"hints": 0, "right": "", "why": ""}
         exercises = [describe_exercise(exercise) | redacted for exercise in self._lesson.exercises.values()]
         grading_info_file.write_text(json.dumps({"exercises": exercises}))
@@ -219,7 +225,12 @@ class SubmissionEnvironment:
     def _kernel_environment(self, bin_folder: Path) -> dict[str, str]:
         """Return the kernel's environment variables. Only the time zone is inherited from the grader."""
         base = {name: os.environ[name] for name in INHERITED_VARIABLES if name in os.environ}
-        base |= {"PATH": SYSTEM_PATH, "HOME": str(self.work_folder), "USER": "learner", "LOGNAME": "learner"}
+        base |= {
+            "PATH": SYSTEM_PATH,
+            "HOME": str(self.work_folder.parent),
+            "USER": "learner",
+            "LOGNAME": "learner",
+        }
         variables = activation_change(
             self.home, self.region.info, find_psql_folder(), base, audience=Audience.NOTEBOOK
         ).apply(base)
@@ -234,11 +245,14 @@ class SubmissionEnvironment:
 
 
 class _KernelWithCleanup:
-    """A sandboxed kernel whose bridge and folder are removed when it is terminated."""
+    """A sandboxed kernel whose sockets and folder are removed when it is terminated."""
 
-    def __init__(self, process: SandboxedProcess, bridge: NetworkBridge | None, folder: Path) -> None:
+    def __init__(
+        self, process: SandboxedProcess, bridge: NetworkBridge | None, check_server: CheckServer, folder: Path
+    ) -> None:
         self._process = process
         self._bridge = bridge
+        self._check_server = check_server
         self._folder = folder
 
     def is_alive(self) -> bool:
@@ -252,6 +266,7 @@ class _KernelWithCleanup:
 
     def terminate(self) -> None:
         self._process.terminate()
+        self._check_server.close()
         if self._bridge:
             self._bridge.close()
         shutil.rmtree(self._folder, ignore_errors=True)

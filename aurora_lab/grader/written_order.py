@@ -24,7 +24,7 @@ from itertools import pairwise
 
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.answers import CodeCell, ExerciseBlock, read_stored_output
-from aurora_lab.course.formats.cell_matching import LAB_CALL, ONLY_LAB_CALLS, normalize_source
+from aurora_lab.course.formats.cell_matching import ONLY_LAB_CALLS, list_checked_exercises, normalize_source
 from aurora_lab.course.formats.cell_roles import (
     ANSWER,
     CHECK,
@@ -103,9 +103,7 @@ def _build_block(
         if not pending:
             checkable.add(exercise)
         cells += _read_cell(item, tests)
-        called = {
-            f"{lesson}.{number}" for role, lesson, number in LAB_CALL.findall(item.source) if role == CHECK
-        }
+        called = list_checked_exercises(item.source)
         called -= {original.exercise for original in item.originals if original.role == CHECK}
         cells += [CodeCell("", RECHECK, name) for name in sorted(called & checkable)]
         (block.below_check if item.is_below_check else block.before_answer).extend(cells)
@@ -153,7 +151,8 @@ def _read_cell(item: PlacedCell, tests: Sequence[Original]) -> Iterator[CodeCell
     else:
         role = ANSWER if item.has_own_code or item.role == ANSWER or not first else EDITED
     if source.strip():
-        yield CodeCell(source, role, item.exercise, output, first.id if first else "")
+        is_scratch = role == ANSWER and item.role != ANSWER
+        yield CodeCell(source, role, item.exercise, output, first.id if first else "", is_scratch)
 
 
 def _must_put_back(original: Original, items: Sequence[PlacedCell]) -> bool:

@@ -199,7 +199,7 @@ def test_answer_filled_in_by_checkpoint_does_not_count_as_solved(
     monkeypatch.setenv("JPY_SESSION_NAME", str(path))
     notebook.variables["x"] = 3
 
-    notebooks.set_checkpoint_answer(cell, "x = 3")
+    notebooks.set_checkpoint_answer(cell, "99.1", "x = 3")
     path.write_text(notebooks.dumps(document))
     card = notebook.lab.check("99.1")
     assert (card.status, card.passed) == (Status.INFO, False)

@@ -59,7 +59,7 @@ def main():
     return 7
 """
 WAIT = "print(os.getpid(), flush=True) or [time.sleep(0.01) for _ in range(30_000)]"
-NO_CONFIG = {"AWS_CONFIG_FILE": "empty", "AWS_SHARED_CREDENTIALS_FILE": "missing"}
+USUAL_CONFIG = {"AWS_CONFIG_FILE": "config", "AWS_SHARED_CREDENTIALS_FILE": "config"}
 
 
 @pytest.fixture(scope="module")
@@ -70,16 +70,17 @@ def folder() -> Iterator[Path]:
         (folder / "awscli").mkdir()
         (folder / "awscli" / "__init__.py").touch()
         (folder / "awscli" / "clidriver.py").write_text(FAKE_DRIVER)
-        (folder / "empty").touch()
+        (folder / "config").write_text(aws_server.LAB_CONFIG)
         (folder / "user" / ".aws").mkdir(parents=True)
         (folder / "real").write_text('#!/bin/sh\necho "real $*"\n')
         (folder / "real").chmod(0o755)
         install_client(folder, folder / "socket", folder / "real")
         code = (
-            f"import sys, tempfile; sys.path += [{str(folder)!r}, {str(Path(aws_server.__file__).parent)!r}]; "
-            f"tempfile.gettempdir(); import aws_server; aws_server.main({str(folder / 'socket')!r})"
+            f"import sys, tempfile; sys.path.insert(0, {str(folder)!r}); "
+            "tempfile.gettempdir(); from aurora_lab.grader import aws_server; "
+            f"aws_server.main({str(folder / 'socket')!r})"
         )
-        with subprocess.Popen([sys.executable, "-ISB", "-c", code], env={"SERVER_ONLY": "1"}) as server:
+        with subprocess.Popen([sys.executable, "-IB", "-c", code], env={"SERVER_ONLY": "1"}) as server:
             try:
                 eventually(lambda: call(folder, "run", "0").stdout == "", "the server takes calls")
                 yield folder
@@ -95,7 +96,7 @@ def call(folder: Path, *arguments: str, **variables: str) -> subprocess.Complete
 @needs_server
 def test_call_runs_with_everything_that_a_process_inherits_from_its_caller(folder):
     variables = {"NOTE": "a=b c", "TZ": "LAB-3", "TMPDIR": str(folder), "PYTHONDONTWRITEBYTECODE": "1"}
-    result = call(folder, "rds", "", "two words", LC_ALL="C", **variables, **NO_CONFIG)
+    result = call(folder, "rds", "", "two words", LC_ALL="C", **variables, **USUAL_CONFIG)
     assert (result.returncode, result.stderr) == (7, "no newline")
     assert json.loads(result.stdout) == {
         "arguments": ["aws", "rds", "", "two words"],
@@ -120,11 +121,12 @@ def test_call_runs_with_everything_that_a_process_inherits_from_its_caller(folde
 @pytest.mark.parametrize(
     "variables",
     [
-        {"AWS_CONFIG_FILE": "empty"},
-        NO_CONFIG | {"AWS_CONFIG_FILE": "real"},
-        NO_CONFIG | {"AWS_SHARED_CREDENTIALS_FILE": "real"},
-        NO_CONFIG | {"AWS_PROFILE": "work"},
-        NO_CONFIG | {"AWS_DEFAULT_PROFILE": "work"},
+        {"AWS_CONFIG_FILE": "config"},
+        USUAL_CONFIG | {"AWS_CONFIG_FILE": "missing"},
+        USUAL_CONFIG | {"AWS_CONFIG_FILE": "real"},
+        USUAL_CONFIG | {"AWS_SHARED_CREDENTIALS_FILE": "real"},
+        USUAL_CONFIG | {"AWS_PROFILE": "work"},
+        USUAL_CONFIG | {"AWS_DEFAULT_PROFILE": "work"},
     ],
 )
 def test_call_with_settings_of_its_own_gets_a_new_driver(folder, variables):
@@ -157,6 +159,7 @@ def test_call_that_needs_a_fresh_start_runs_the_real_program(folder, argument, v
         ("1 / 0", 255, "ZeroDivisionError: division by zero"),
         ("os.kill(os.getpid(), 9)", -signal.SIGKILL, ""),
         ("sys.stdout.close() or 4", 4, ""),
+        ("__import__('atexit').register(sys.stderr.write, 'advice') and 5", 5, "advice"),
     ],
 )
 def test_command_ends_as_the_call_has_ended(folder, expression, code, error):
@@ -185,6 +188,13 @@ def test_signal_ends_the_call_while_other_calls_go_on(folder, number, code):
         finally:
             client.kill()
     eventually(lambda: not Path(f"/proc/{pid}").exists(), "the call has ended")
+
+
+@needs_server
+@pytest.mark.parametrize("arguments", ["rds <(echo)", "rds 5</dev/null"])
+def test_call_with_a_further_descriptor_runs_the_real_program(folder, arguments):
+    result = run_command(["bash", "-c", f"./aws {arguments}"], env={"HOME": str(folder)}, cwd=folder)
+    assert result.stdout.startswith("real rds")
 
 
 def catches(pid: int, number: int) -> bool:

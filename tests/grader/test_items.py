@@ -77,6 +77,7 @@ def grade(notebook, exercise=CORE, kind=items.ExerciseItem, **attributes):
     item.config = SimpleNamespace(option=SimpleNamespace(grade_report=None))
     item.exercise = exercise and SimpleNamespace(id=exercise, lesson="91", points=2)
     defaults = {"block": BLOCK, "answered": True, "filled_in": False, "depends_on_earlier": True}
+    defaults["is_skipped"] = False
     vars(item).update(defaults | attributes)
     try:
         item.runtest()

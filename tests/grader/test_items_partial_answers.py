@@ -33,11 +33,15 @@ print("FOUND", "create-db" + "-cluster" in repr(texts))
 """
 
 
+def fill_in_answer(cell: Any, answer: str) -> None:
+    notebooks.set_checkpoint_answer(cell, notebooks.cell_mark(cell)["exercise"], answer)
+
+
 def write_submission(
     folder: Path,
     lesson: str,
     answered: Collection[str],
-    set_answer: Callable[[Any, str], None] = notebooks.set_checkpoint_answer,
+    set_answer: Callable[[Any, str], None] = fill_in_answer,
 ) -> Path:
     """Write a learner's notebook with some solutions. `set_answer` puts a solution into its cell."""
     solved = {

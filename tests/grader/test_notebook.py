@@ -35,7 +35,7 @@ def test_report_has_each_verdict_with_the_answer_and_its_output(grading):
     assert results == [
         common
         | {"item": "93.1 Count", "exercise": "93.1", "passed": True, "name": "", "seen": "Counted."}
-        | {"points": 2, "answered": True, "answer": f"{PREDICTION}\n\n{FIRST}\nprint('one')"}
+        | {"points": 2, "answered": True, "answer": f"{FIRST}\nprint('one')"}
         | {"printed": "one"},
         common
         | {"item": "93.2 Count", "exercise": "93.2", "passed": False, "name": "miscounted"}

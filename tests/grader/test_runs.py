@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from aurora_lab.course.formats import notebooks
-from support.course.cell_edits import EditedNotebook
-from support.grader.counting_lesson import SOLUTIONS, build_lesson
-from support.grader.scripted_grading import ScriptedGrading
+from support.grader.counting_lesson import SOLUTIONS
+from support.grader.scripted_grading import ScriptedGrading, grade, solve
 
 FIRST, SECOND, THIRD = SOLUTIONS.values()
 
@@ -15,18 +13,6 @@ FIRST, SECOND, THIRD = SOLUTIONS.values()
 @pytest.fixture
 def grading(request, monkeypatch, tmp_path) -> ScriptedGrading:
     return ScriptedGrading(request, monkeypatch, tmp_path)
-
-
-def solve(**changed):
-    cells = SOLUTIONS | {name.replace("_", "-"): source for name, source in changed.items()}
-    return EditedNotebook(notebooks.loads(build_lesson(cells)))
-
-
-def grade(grading, edited):
-    """Return each exercise's points, and the number of regions that it took."""
-    grading.path.write_text(edited.dumps(), encoding="utf-8")
-    results = sorted(grading.run(), key=lambda result: result["exercise"])
-    return [result["points"] for result in results], len(grading.scales)
 
 
 def test_pasted_answer_cell_answers_the_exercise_in_which_it_stands(grading):

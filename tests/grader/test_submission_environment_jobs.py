@@ -20,6 +20,7 @@ from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.mysql.binaries import default_version
 from aurora_lab.grader import submission_environment as module
+from aurora_lab.grader.aws_server import LAB_CONFIG
 from aurora_lab.grader.fresh_region import FreshRegion
 from aurora_lab.grader.sandbox.base import ResourceLimits
 from aurora_lab.grader.submission_environment import SubmissionEnvironment
@@ -88,7 +89,8 @@ def test_submissions_home_has_no_token_no_hint_and_no_right_prediction(region, s
     )
     (exercise,) = json.loads(grading_info_path(home).read_text())["exercises"]
     assert [exercise[name] for name in ("id", "hints", "right", "why")] == ["93.1", 0, "", ""]
-    assert not any("secret" in path.read_text().lower() for path in shared.rglob("*") if path.is_file())
+    texts = [path.read_text() for path in shared.rglob("*") if path.is_file()]
+    assert [text for text in texts if "secret" in text.lower()] == [LAB_CONFIG]  # It has the dummy key.
     assert (sandbox.owned, shared.stat().st_mode & 0o777) == ({shared, *shared.rglob("*")}, 0o700)
 
 
@@ -103,7 +105,7 @@ def test_kernel_gets_the_region_and_the_time_zone_but_nothing_else_of_the_grader
     expected = {
         "TZ": "LAB-3",
         "TOKEN": None,
-        "HOME": str(shared / "work"),
+        "HOME": str(shared / "user"),
         "USER": "learner",
         "LOGNAME": "learner",
     }
@@ -125,7 +127,7 @@ def test_kernel_gets_the_region_and_the_time_zone_but_nothing_else_of_the_grader
         True,
     )
     assert job.command[-2:] == [str(folder / "connection.json"), str(folder / "aws")]
-    assert (job.folder, job.writable, job.visible) == (shared / "work", (shared, folder), [])
+    assert (job.folder, job.writable, job.visible) == (shared / "user" / "aurora-lab", (shared, folder), [])
     assert (job.limits, job.bridge, job.private.exists()) == (LIMITS, None, False)
     assert ({folder, folder / "connection.json"} <= sandbox.owned, folder.stat().st_mode & 0o777) == (
         True,

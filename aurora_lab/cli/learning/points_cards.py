@@ -290,7 +290,7 @@ def _total_card(
     failed = [
         result.exercise
         for result in results
-        if not result.passed and (result.exercise in answered or is_counted(result.exercise, core))
+        if not result.passed and (result.answered or is_counted(result.exercise, core))
     ]
     rows = (
         [("", FIRST_FAILURE_MESSAGE.format(failed[0]))]

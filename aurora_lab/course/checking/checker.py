@@ -9,7 +9,7 @@ JSON:
 
 Each response is a line of JSON too: the result, or {"error": "message"}. The process exits at the end of its input.
 
-A notebook that is being graded gets no such process. Its requests are answered from a file that the grader wrote.
+A notebook that is being graded gets no such process. Its requests are answered by the grader.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ import json
 import logging
 import os
 import queue
+import socket
 import subprocess
 import sys
 import threading
@@ -41,6 +42,7 @@ ExerciseMetadata = dict[str, Any]
 
 CHECK_TIMEOUT_SECONDS = 60.0
 """The time limit for a check on an idle machine."""
+GRADER_SOCKET_ENV_VAR = "AURORA_LAB_GRADER_SOCKET"
 
 
 class CheckerUnavailableError(Exception):
@@ -260,9 +262,15 @@ def is_being_graded(home: Home) -> bool:
 
 
 def respond_while_graded(home: Home, request: Document) -> Document:
-    """Return the exercises for an "about" request. For any other, raise CourseError with a note for the learner."""
+    """Return the exercises, or that the grader's check passes. Otherwise raise CourseError with a note."""
     if request.get("op") == "about":
         return dict(json.loads(grading_info_path(home).read_text()))
+    if request.get("op") == "check":
+        with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX) as grader:
+            grader.connect(os.environ.get(GRADER_SOCKET_ENV_VAR, ""))
+            grader.sendall(request["exercise"].encode())
+            if any(grader.recv(1)):
+                return {"passed": True}
     raise CourseError(
         "Noted. This notebook is being graded, and the grader runs the checks outside the notebook."
     )

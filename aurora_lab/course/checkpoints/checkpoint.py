@@ -82,7 +82,7 @@ def fill_in_solutions(
     answered = {
         item.exercise
         for item in placed
-        if item.role == ANSWER and item.has_own_code and not notebooks.has_checkpoint_answer(item.cell)
+        if item.role == ANSWER and item.has_own_code and not notebooks.find_filled_in_exercise(item.cell)
     }
     cell_ids = {cell.get("id") for cell in notebook.cells}
     before = notebooks.dumps(notebook)
@@ -90,7 +90,7 @@ def fill_in_solutions(
         if exercise not in answers or exercise in solved:
             continue
         if exercise not in answered:
-            notebooks.set_checkpoint_answer(cell, answers[exercise])
+            notebooks.set_checkpoint_answer(cell, exercise, answers[exercise])
         elif (solution_id := f"solution-{exercise.replace('.', '-')}") not in cell_ids:
             text = f"This is how the lesson solves {exercise}:\n\n```\n{answers[exercise]}\n```"
             position = next(index for index, other in enumerate(notebook.cells) if other is cell)

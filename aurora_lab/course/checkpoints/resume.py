@@ -72,10 +72,7 @@ def is_answered_by_checkpoint(notebook: Path, exercise: str) -> bool:
         cells = notebooks.read(notebook).cells
     except notebooks.NotebookError:
         return False
-    return any(
-        notebooks.cell_mark(cell).get("exercise") == exercise and notebooks.has_checkpoint_answer(cell)
-        for cell in cells
-    )
+    return exercise in map(notebooks.find_filled_in_exercise, cells)
 
 
 def _notebook_lesson(notebook: Path) -> str:

@@ -4,44 +4,61 @@ The grader first runs a notebook as it is written (`grader/written_order.py`). T
 add points: it forgives a given cell that was broken, and cells that are out of order. Given cells and checks always
 come from the original lesson. Stored outputs only serve to find values that the learner has copied from them.
 
-Answers are matched by exercise id. Cells that the learner added are placed by their position:
+`cell_roles.py` says which cell is which, and this module only decides when each one runs:
 
-    position of the added cell               when it runs             if the check fails
-    under an exercise's heading              with that answer
-    between a given cell and the check       with that answer         it runs again
-    below the check                          after the check          the check is repeated after it
-    anywhere else                            in place
-    further down, followed by `lab.check`    in place                 it runs before that check is repeated
+    the learner's cell                       when it runs             if the check fails
+    has the role `answer`                    as the answer            it runs again, if it follows the exercise's test
+    is below a check                         after the check          the check is repeated after it
+    is further down in that check's section  in place                 the same
+    is followed by a further `lab.check`     in place                 the same, for that check
+    is anywhere else                         in place
+
+If the answer cell is untouched, the exercise's other cells with code of the learner's are the answer. The untouched
+cell runs after them, unless they repeat one of its lines or definitions.
 """
 
 from __future__ import annotations
 
+import copy
+import re
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.answer_transcript import format_outputs
 from aurora_lab.course.formats.cell_matching import (
+    CELL_ID,
     HEADING,
-    LAB_CALL,
     ONLY_LAB_CALLS,
-    Mark,
     code_and_headings,
-    match_cells,
+    list_checked_exercises,
+    normalize_source,
 )
-from aurora_lab.course.formats.lesson_source import LEARNER_ROLES, REAL_AWS
+from aurora_lab.course.formats.cell_roles import (
+    ANSWER,
+    CHECK,
+    OWN,
+    PREDICTION,
+    Original,
+    PlacedCell,
+    code_lines,
+    place_cells,
+)
+from aurora_lab.course.formats.lesson_source import GIVEN, REAL_AWS
 from aurora_lab.course.formats.notebooks import Notebook
 
-IN = "in"
 UNDER = "under"
 BELOW = "below"
 RETRY = "again"
 Slot = tuple[str, str]
-"""Where a learner's code runs, as (position, key). For IN and UNDER, the key is the id of one of the lesson's cells.
-For BELOW and RETRY, it is an exercise id.
+"""Where a learner's code runs, as (position, key). For UNDER, the key is the id of the lesson's cell above. For the
+other positions, and for the top of an exercise's block, it is the exercise's id.
 """
+FORMATTING = re.compile(r"(?:^|\s)#.*|[(),]")
+"""Matches comments, and what a formatter may add or remove."""
+DEFINITION = re.compile(r"^(?:def (\w+)|(\w+) *=)", re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +71,8 @@ class CodeCell:
     """The output of a given cell in the learner's region, if the notebook still has it."""
     id: str = ""
     """The id of the lesson's cell that it stands for, if that is known."""
+    is_scratch: bool = False
+    """Whether it has code of the learner's, but isn't the answer cell or next to it."""
 
 
 @dataclass(slots=True)
@@ -70,6 +89,8 @@ class ExerciseBlock:
     """Cells that the learner added below the check."""
     retry_cells: list[CodeCell] = field(default_factory=list)
     """The learner's cells that may have corrected the answer, including those in `below_check`."""
+    is_tried: bool = False
+    """Whether there is new code in the answer cell or next to it. Only `merge_answers` sets it."""
 
     @property
     def learner_cells(self) -> list[CodeCell]:
@@ -91,112 +112,139 @@ class ExerciseBlock:
 
 def merge_answers(submission: Notebook, lesson: Notebook) -> list[ExerciseBlock]:
     """Return the cells to run for a submission, grouped by exercise."""
-    learner_code = _learner_code_by_slot(submission, lesson)
+    placed = place_cells(_convert_answers_to_code(submission), lesson)
+    learner_code = _group_by_slot(_drop_displaced(placed))
     outputs = {
-        notebooks.lesson_cell_id(cell): read_stored_output(cell)
-        for cell in submission.cells
-        if cell.cell_type == "code"
+        original.id: read_stored_output(item.cell or {}) for item in placed for original in item.originals
     }
     blocks = [ExerciseBlock("")]
     for mark, cell in code_and_headings(lesson):
-        role = mark.get("role", "given")
+        role = mark["role"]
         exercise = mark.get("exercise", "")
         block = blocks[-1]
-        if role in LEARNER_ROLES:
-            cells = [CodeCell(text, role, exercise) for text in learner_code[IN, mark["id"]]]
-        elif role == HEADING:
-            cells = []
-        else:
-            cells = [CodeCell(cell.source, role, exercise, outputs.get(mark.get("id", ""), ""))]
-        if role == "answer":
+        if role == ANSWER:
             block.exercise = exercise
-            block.before_answer = [
-                replace(earlier, exercise=exercise) if earlier.role == role else earlier
-                for earlier in block.before_answer
-            ]
-            block.answer += cells
-            block.below_check = [CodeCell(text, role, exercise) for text in learner_code[BELOW, exercise]]
-            block.retry_cells = [CodeCell(text, role, exercise) for text in learner_code[RETRY, exercise]]
-        elif block.exercise:
-            block.after_answer += cells
-        else:
-            block.before_answer += [
-                *cells,
-                *(CodeCell(text, "answer", "") for text in learner_code[UNDER, mark["id"]]),
-            ]
-        if role == "check":
+            top = int(block is blocks[0])  # The lesson's first cell imports the lab.
+            block.before_answer[top:top] = learner_code[UNDER, exercise]
+            block.answer = learner_code[ANSWER, exercise]
+            block.below_check = learner_code[BELOW, exercise]
+            block.retry_cells = learner_code[RETRY, exercise]
+            _replace_untouched_answer(block, cell.source, learner_code[GIVEN, exercise])
+        elif role != HEADING:
+            cells = [CodeCell(cell.source, role, exercise, outputs.get(mark["id"], ""))]
+            cells = learner_code[PREDICTION, exercise] if role == PREDICTION else cells
+            (block.after_answer if block.exercise else block.before_answer).extend(
+                [*cells, *learner_code[UNDER, mark["id"]]]
+            )
+        if role == CHECK:
             blocks.append(ExerciseBlock(""))
     return [block for block in blocks if block.exercise or block.before_answer]
 
 
-def _learner_code_by_slot(submission: Notebook, lesson: Notebook) -> defaultdict[Slot, dict[str, None]]:
-    """Group the learner's code by the slot in which it runs, in order and without duplicates."""
-    matched = list(match_cells(submission, lesson))
-    present_ids = {mark.get("id") for mark, _ in matched}
-    # A heading that is missing from the submission doesn't separate its cells.
-    marks = [
-        mark for mark, _ in code_and_headings(lesson) if mark["role"] != HEADING or mark["id"] in present_ids
+def _convert_answers_to_code(submission: Notebook) -> Notebook:
+    """Return a copy in which answer cells are code again. One keystroke converts a cell to Markdown."""
+    converted = copy.copy(submission)
+    converted.cells = list(map(copy.copy, submission.cells))
+    for cell in converted.cells:
+        if CELL_ID.fullmatch(notebooks.lesson_cell_id(cell)):
+            cell.cell_type = "code"
+    return converted
+
+
+def _drop_displaced(placed: Sequence[PlacedCell]) -> list[PlacedCell]:
+    """Remove the lesson's cells that are so far from their place, or so changed, that they count as added."""
+    missing = [
+        item.originals[0] for item in placed if item.cell is None and item.role in (GIVEN, CHECK, REAL_AWS)
     ]
-    index_by_id = {mark["id"]: index for index, mark in enumerate(marks)}
-    by_slot: defaultdict[Slot, dict[str, None]] = defaultdict(dict)
-
-    def add(slot: Slot, source: str) -> None:
-        if source.strip():
-            by_slot[slot][source] = None
-
-    # No code can run before the first cell, which imports the lab.
-    current = first = next((index for index, mark in enumerate(marks) if mark["role"] != HEADING), 0)
-    consecutive: list[str] = []
-    for mark, source in matched:
-        is_lesson_cell = mark.get("id") in index_by_id and mark == marks[index_by_id[mark["id"]]]
-        if is_lesson_cell:
-            current = max(first, index_by_id[mark["id"]])
-            consecutive = []
-        if is_lesson_cell and mark["role"] in LEARNER_ROLES:
-            add((IN, mark["id"]), source)
-            continue
-        is_learner_cell = not mark or mark.get("role") in LEARNER_ROLES
-        # Given cells and checks are replaced by the originals, but a check's cell may contain an answer.
-        if (is_learner_cell or (is_lesson_cell and mark["role"] == "check")) and not ONLY_LAB_CALLS.fullmatch(
-            source
-        ):
-            consecutive.append(source)
-            if is_learner_cell:
-                for slot in _slots_after(marks, current):
-                    add(slot, source)
-        if is_learner_cell or is_lesson_cell:
-            for exercise in _rechecked_exercises(source, marks[: current + 1]):
-                for earlier in consecutive:
-                    add((RETRY, exercise), earlier)
-    return by_slot
-
-
-def _slots_after(marks: Sequence[Mark], current: int) -> list[Slot]:
-    """Return the slots of a learner's cell that follows the lesson's cell at index `current`."""
-    start = max(
-        index for index in range(current + 1) if not index or marks[index]["role"] in ("answer", "check")
-    )
-    last = marks[start]
-    roles_since = [mark["role"] for mark in marks[start + 1 : current + 1]]
-    retry = [(RETRY, last.get("exercise", ""))]
-    if last["role"] == "answer":
-        return [(IN, last["id"]), *(retry if "given" in roles_since else ())]
-    later_roles = [mark["role"] for mark in marks[current + 1 :]]
-    if "answer" not in later_roles:
-        return [(BELOW, last["exercise"]), *retry]
-    retry = retry if last["role"] == "check" and HEADING not in roles_since else []
-    if HEADING not in later_roles[: later_roles.index("answer")]:
-        return [(IN, marks[current + 1 + later_roles.index("answer")]["id"]), *retry]
+    ids = {original.id for original in missing}
+    texts = {normalize_source(original.source) for original in missing}
     return [
-        (BELOW, last["exercise"]) if marks[current]["role"] == "check" else (UNDER, marks[current]["id"]),
-        *retry,
+        item
+        for item in placed
+        if item.originals
+        or not ((item.cell and item.cell.get("id") in ids) or normalize_source(item.source) in texts)
     ]
 
 
-def _rechecked_exercises(source: str, above: Iterable[Mark]) -> set[str]:
-    """Return the exercises that a cell calls `lab.check` for, if their check cell is above it."""
-    called = {f"{lesson}.{number}" for role, lesson, number in LAB_CALL.findall(source) if role == "check"}
-    return called & {mark["exercise"] for mark in above if mark["role"] == "check"}
+def _group_by_slot(placed: Iterable[PlacedCell]) -> defaultdict[Slot, list[CodeCell]]:
+    """Group the learner's code by the slot in which it runs, in order and without duplicates."""
+    by_slot: defaultdict[Slot, dict[str, CodeCell]] = defaultdict(dict)
+    checked: set[str] = set()
+    consecutive: list[CodeCell] = []
+    above = None
+    previous_source = ""
+    for item in placed:
+        if item.originals:
+            above = item.originals[-1]
+            consecutive = []
+            checked.update(original.exercise for original in item.originals if original.role == CHECK)
+        elif item.source == previous_source:
+            continue
+        previous_source = item.source
+        if item.source.strip() and not ONLY_LAB_CALLS.fullmatch(item.source):
+            cell = _read_cell(item)
+            for slot in _find_slots(item, above):
+                by_slot[slot].setdefault(cell.source, cell)
+            if item.role in (OWN, CHECK) or not item.originals:
+                consecutive += [replace(cell, role=ANSWER)] * item.has_own_code
+        for exercise in checked.intersection(list_checked_exercises(item.source)):
+            for cell in consecutive:
+                by_slot[RETRY, exercise].setdefault(cell.source, cell)
+    return defaultdict(list, {slot: list(cells.values()) for slot, cells in by_slot.items()})
+
+
+def _read_cell(item: PlacedCell) -> CodeCell:
+    """Return it for the exercise of the lesson's cell that it stands for, even if it was moved."""
+    original = next((original for original in item.originals if original.role == item.role), None)
+    return CodeCell(
+        item.source,
+        PREDICTION if item.role == PREDICTION else ANSWER,
+        original.exercise if original else item.exercise,
+        id=item.originals[0].id if item.originals else "",
+        is_scratch=item.role != ANSWER and item.has_own_code,
+    )
+
+
+def _find_slots(item: PlacedCell, above: Original | None) -> Iterator[Slot]:
+    """`above` is the nearest cell of the lesson, which may be the one that `item` stands for."""
+    exercise = _read_cell(item).exercise
+    is_after_test = above is not None and above.is_test
+    if item.role in (ANSWER, PREDICTION):
+        yield item.role, exercise
+    elif item.role == GIVEN and item.has_own_code and not is_after_test:
+        yield GIVEN, exercise
+    elif item.is_below_check:
+        yield BELOW, exercise
+    elif item.role == OWN and exercise:
+        is_in_place = above is not None and above.exercise == exercise and above.role in (GIVEN, PREDICTION)
+        yield UNDER, above.id if above and is_in_place else exercise
+    if item.role == ANSWER and is_after_test:
+        yield RETRY, exercise
+    if item.previous_check:
+        yield RETRY, item.previous_check
+
+
+def _replace_untouched_answer(block: ExerciseBlock, blank: str, edited: Sequence[CodeCell]) -> None:
+    """Set `is_tried`, and let the learner's other cells stand in for an untouched answer cell.
+
+    `edited` has the learner's versions of the block's given cells.
+    """
+    untouched = [cell for cell in block.answer if normalize_source(cell.source) == normalize_source(blank)]
+    answers = [cell for cell in block.answer if cell not in untouched]
+    block.is_tried = any(_read_code(cell.source) not in ("", _read_code(blank)) for cell in answers)
+    others = [cell for cell in block.before_answer if cell.is_scratch] + list(edited)
+    if others and not block.is_tried:
+        block.before_answer = [cell for cell in block.before_answer if not cell.is_scratch]
+        answers[:0] = [replace(cell, role=ANSWER, is_scratch=False) for cell in others]
+    text = "\n".join(cell.source for cell in answers)
+    is_replaced = code_lines(text) & code_lines(blank) or {*DEFINITION.findall(text)} & {
+        *DEFINITION.findall(blank)
+    }
+    block.answer = answers if is_replaced else [*answers, *untouched]
+
+
+def _read_code(source: str) -> str:
+    return normalize_source(FORMATTING.sub("", source)).removeprefix("%%bash")
 
 
 def read_stored_output(cell: Notebook) -> str:

@@ -66,6 +66,8 @@ class PlacedCell:
     is_below_check: bool = False
     has_own_code: bool = False
     """Whether the learner has written a line of code in it."""
+    previous_check: str = ""
+    """For an added cell, the exercise whose check is above it in the same section, or is the lesson's last."""
 
     @property
     def source(self) -> str:
@@ -275,13 +277,18 @@ def _assign_roles(ordered: Sequence[PlacedCell]) -> None:
         known = known.union(*(code_lines(original.source) for original in item.originals))
         own_lines = code_lines(item.source) - known
         item.has_own_code = not _is_prose(item) and not all(map(_only_records, own_lines))
+    previous_check = ""
     for above, added, below in _split_at_lesson_cells(ordered):
+        for original in above.originals if above else ():
+            if original.exercise and original.role in (HEADING, ANSWER, CHECK):
+                previous_check = original.exercise if original.role == CHECK else ""
         is_next_to_answer = below is not None and (
             below.stands_for(ANSWER)
             or below.stands_for(CHECK)
             or any(original.is_test for original in below.originals)
         )
         for item in added:
+            item.previous_check = previous_check
             is_copy = bool(item.cell is not None and notebooks.cell_mark(item.cell) and item.exercise)
             if above is not None and above.stands_for(CHECK) and not is_next_to_answer:
                 item.is_below_check = True

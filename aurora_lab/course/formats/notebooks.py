@@ -6,6 +6,7 @@ import copy
 import functools
 import hashlib
 import json
+import re
 from pathlib import Path
 from typing import Any
 
@@ -25,6 +26,7 @@ KERNELSPEC = {"display_name": "Python 3 (ipykernel)", "language": "python", "nam
 PROTECTED_DOLLAR = r"<span>\$</span>"
 
 _CHECKPOINT_KEY = "aurora_lab_checkpoint"
+_CHECKPOINT_COMMENT = re.compile(r"^# A checkpoint filled in (\d\d\.\d+) \((\w+)\).*", re.MULTILINE)
 
 
 class NotebookError(Exception):
@@ -197,15 +199,29 @@ def lesson_cell_id(cell: Notebook) -> str:
     return str(cell_mark(cell).get("id") or cell.get("id"))
 
 
-def set_checkpoint_answer(cell: Any, answer: str) -> None:
-    """Put a solution into a learner's cell, and record that it came from a checkpoint."""
-    cell.source = answer
+def set_checkpoint_answer(cell: Any, exercise: str, answer: str) -> None:
+    """Put a solution into a learner's cell, and record that it came from a checkpoint.
+
+    Editors drop metadata, and learners delete comments, so both have a digest. The comment comes last, because a cell
+    magic has to be first.
+    """
+    comment = f"# A checkpoint filled in {exercise} ({_digest_code(answer)}). It earns no point until you change it."
+    cell.source = f"{answer}\n{comment}"
     cell.metadata[_CHECKPOINT_KEY] = _digest(answer)
 
 
-def has_checkpoint_answer(cell: Any) -> bool:
-    """Return whether the cell has an unchanged answer from a checkpoint. A changed one counts as the learner's."""
-    return bool(cell.metadata.get(_CHECKPOINT_KEY) == _digest(cell.source))
+def find_filled_in_exercise(cell: Any) -> str:
+    """Return the exercise whose answer a checkpoint has put into the cell, or "". A changed one is the learner's."""
+    answer = _CHECKPOINT_COMMENT.sub("", cell.source)
+    if (comment := _CHECKPOINT_COMMENT.search(cell.source)) and comment[2] == _digest_code(answer):
+        return comment[1]
+    is_unchanged = cell.metadata.get(_CHECKPOINT_KEY) == _digest(answer)
+    return str(cell_mark(cell).get("exercise", "")) if is_unchanged else ""
+
+
+def _digest_code(source: str) -> str:
+    """Ignore what a formatter changes: whitespace, quotes, parentheses and commas."""
+    return _digest(re.sub(r"""[\s'"(),]""", "", source))[:8]
 
 
 def _digest(text: str) -> str:

@@ -22,7 +22,7 @@ MEBIBYTE = 1 << 20
 SYSTEM_FOLDERS = ("/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32")
 ETC_FILES = (
     *("passwd", "group", "nsswitch.conf", "hosts", "localtime", "ssl", "alternatives"),
-    *("ld.so.cache", "ld.so.conf", "ld.so.conf.d", "mime.types", "services", "protocols"),
+    *("ld.so.cache", "ld.so.conf", "ld.so.conf.d", "mime.types", "services", "protocols", "os-release"),
 )
 """The entries of /etc that a kernel needs."""
 

@@ -25,6 +25,16 @@ from aurora_lab.grader.report import Submission
 from aurora_lab.grader.submissions.assignments import Assignment
 
 
+def _list_results(submissions: Sequence[Submission]) -> list[tuple[Submission, Result]]:
+    """Leave out what neither counts nor was answered, because the platforms would show it as failed."""
+    return [
+        (submission, result)
+        for submission in submissions
+        for result in submission.results
+        if result.answered or submission.counts(result)
+    ]
+
+
 def _classroom50_report(submissions: Sequence[Submission]) -> dict[str, Any]:
     tests: list[dict[str, Any]] = [
         {
@@ -34,8 +44,7 @@ def _classroom50_report(submissions: Sequence[Submission]) -> dict[str, Any]:
             "max-score": result.of * submission.counts(result),
             "output": _format_result(submission, result),
         }
-        for submission in submissions
-        for result in submission.results
+        for submission, result in _list_results(submissions)
     ]
     tests += [
         {
@@ -76,8 +85,7 @@ def _gradescope_report(submissions: Sequence[Submission]) -> dict[str, Any]:
             "output": _format_result(submission, result),
             "output_format": "text",
         }
-        for submission in submissions
-        for result in submission.results
+        for submission, result in _list_results(submissions)
     ]
     errors = [
         f"{submission.name}: not graded. {submission.trouble}"

@@ -31,8 +31,9 @@ def describe_grader_notes(submissions: Iterable[Submission]) -> Iterator[str]:
     """Yield each note once, with the exercises that have it."""
     places: dict[str, list[str]] = {}
     for submission in submissions:
-        for note in dict.fromkeys(result.note for result in submission.results if result.note):
-            exercises = ", ".join(result.exercise for result in submission.results if result.note == note)
+        failed = [result for result in submission.results if result.note and not result.passed]
+        for note in dict.fromkeys(result.note for result in failed):
+            exercises = ", ".join(result.exercise for result in failed if result.note == note)
             places.setdefault(note, []).append(f"{submission.name} ({exercises})")
     for note, files in places.items():
         yield f"Check by hand: {'; '.join(files)}. {note}"

@@ -305,6 +305,7 @@ def _result_card(result: Result) -> Card:
         return Card(Status.PENDING, title, (("", result.seen),))
     if result.passed:
         remarks = [("Remark", f"No points were lost for an error in {cell}") for cell in result.cells]
+        remarks += [("Note", result.note)] if result.note else []
         return Card(Status.PASS, title, (("Seen", result.seen), *remarks))
     rows = (
         ("Seen", result.seen),

@@ -23,7 +23,8 @@ def processes(monkeypatch, home, course) -> LearnerProcesses:
 
 
 def read_answers(path: Path) -> list[str]:
-    return [cell.source for cell in notebooks.read(path).cells if cell.id.startswith(("answer", "solution"))]
+    cells = [cell for cell in notebooks.read(path).cells if cell.id.startswith(("answer", "solution"))]
+    return [cell.source.partition("\n# A checkpoint filled in")[0] for cell in cells]
 
 
 def test_start_of_a_lesson_removes_its_clusters_and_runs_only_its_setup(run_cli, processes, region, tmp_path):

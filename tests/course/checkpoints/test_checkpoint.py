@@ -75,7 +75,7 @@ def test_solutions_fill_only_blank_cells_and_stand_below_unchecked_answers(tmp_p
 
     path.write_text(fill("solve"), encoding="utf-8")
     filled = notebooks.read(path)
-    sources = {name: cell.source for name, cell in answer_cells(filled).items()}
+    sources = {name: cell.source.partition("\n# A check")[0] for name, cell in answer_cells(filled).items()}
     assert sources == {name: cell.source for name, cell in cells.items()} | {
         "00.3": "solve(3)",
         "00.4": "solve(4)",
@@ -87,4 +87,23 @@ def test_solutions_fill_only_blank_cells_and_stand_below_unchecked_answers(tmp_p
     )
     assert len(filled.cells) == len(notebook.cells) + 1
     assert fill("solve") == ""
-    assert answer_cells(notebooks.loads(fill("newer")))["00.3"].source == "newer(3)"
+    assert answer_cells(notebooks.loads(fill("newer")))["00.3"].source.startswith("newer(3)\n")
+
+
+@pytest.mark.parametrize(
+    ("edit", "has_metadata", "exercise"),
+    [
+        (str, False, "00.2"),
+        (lambda source: source.replace("'a'", '\n    "a",\n'), False, "00.2"),
+        (lambda source: source.partition("\n")[0], True, "00.2"),
+        (lambda source: source.replace("'a'", "'b'"), True, ""),
+        (lambda source: f"{source}\n# now I see why", True, ""),
+    ],
+    ids=["stripped", "formatted", "comment deleted", "changed", "commented"],
+)
+def test_filled_in_answer_is_recognized_until_it_is_changed(edit, has_metadata, exercise):
+    cell = notebooks.new_code_cell("", "answer")
+    cell.metadata["aurora_lab"] = {"role": "answer", "exercise": "00.2"}
+    notebooks.set_checkpoint_answer(cell, "00.2", "solve('a')")
+    cell.update(source=edit(cell.source), metadata=cell.metadata if has_metadata else {})
+    assert notebooks.find_filled_in_exercise(cell) == exercise

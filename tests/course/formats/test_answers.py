@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import random
 from typing import Any
 
 import pytest
@@ -11,6 +12,7 @@ from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.answers import CodeCell, ExerciseBlock, merge_answers
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.missing_definitions import add_missing_definitions
+from support.course.cell_edits import EditedNotebook
 
 EXPECTED_ORDER = ["setup", "choice 1", "mine 1", "check 1", "look", "mine 2", "between", "check 2", "the end"]
 
@@ -114,17 +116,49 @@ def test_added_cells_are_assigned_to_surrounding_exercise() -> None:
     first, second, _ = merge_answers(submission, make_lesson())
     assert sources(first.answer) == ["mine 1", "more of 1"]
     assert sources(first.below_check) == sources(first.retry_cells) == ["below 1"]
-    assert sources(second.answer) == ["before 2", "mine 2", "more of 2"]
-    assert sources(second.below_check) == ["late", "last"]
+    assert sources(second.before_answer) == ["before 2", "look"]
+    assert sources(second.answer) == ["mine 2", "more of 2"]
+    assert sources(second.below_check) == ["late"]
     assert sources(second.retry_cells) == ["more of 2", "late", "last"]
 
 
 def test_cell_between_exercises_without_heading_counts_for_both() -> None:
     submission = make_submission()
-    submission.cells[4] = notebooks.new_code_cell("whose?", "own")
+    submission.cells[4:6] = [submission.cells[5], notebooks.new_code_cell("whose?", "own")]
     first, second, _ = merge_answers(submission, make_lesson())
     assert (sources(first.below_check), sources(first.retry_cells)) == ([], ["whose?"])
     assert sources(second.answer) == ["whose?", "mine 2"]
+
+
+def test_answer_that_was_converted_to_markdown_is_still_the_answer() -> None:
+    submission = make_submission()
+    submission.cells[2].update(cell_type="markdown", source="# Your answer goes here.\nmine 1")
+    assert sources(merge_answers(submission, make_lesson())[0].answer) == [submission.cells[2].source]
+    assert submission.cells[2].cell_type == "markdown"
+
+
+def test_other_cells_of_the_learner_stand_in_for_an_untouched_answer() -> None:
+    submission = make_submission()
+    submission.cells[5].source = "look\nedited"
+    submission.cells[6].source = "stub 2"
+    submission.cells.insert(5, notebooks.new_code_cell("above", "own"))
+    second = merge_answers(submission, make_lesson())[1]
+    assert (sources(second.before_answer), sources(second.answer)) == (
+        ["look"],
+        ["above", "look\nedited", "stub 2"],
+    )
+    assert not second.is_tried
+
+
+@pytest.mark.parametrize("number", ["00", "04", "15"])
+def test_moved_cells_are_put_back(number: str) -> None:
+    original = notebooks.read(PLACES.notebook_path(number))
+    expected = run_order(merge_answers(EditedNotebook.solve(number).notebook, original))
+    for seed in range(5):
+        edited, choose = EditedNotebook.solve(number), random.Random(seed).randrange
+        for _ in range(6):
+            edited.move(choose(len(edited.cells)), choose(len(edited.cells)))
+        assert run_order(merge_answers(edited.notebook, original)) == expected, seed
 
 
 def lesson_with_added_cells(number: str, added: dict[str, list[str]]) -> tuple[Any, Any]:
@@ -147,9 +181,8 @@ def blocks_by_exercise(submission: Any, original: Any) -> dict[str, ExerciseBloc
 
 def test_cell_between_exercises_runs_before_next_experiment() -> None:
     """If the added cell ran after the given one, its incident would replace the one that 16.2 is about."""
-    blocks = blocks_by_exercise(
-        *lesson_with_added_cells("16", {"# before and after": ["pizzeria.start_incident(1, seed=3)"]})
-    )
+    added = {"# before and after": ["pizzeria.start_incident(1, seed=3)"], "cause_2 = ": ["cause_2 = 1"]}
+    blocks = blocks_by_exercise(*lesson_with_added_cells("16", added))
     before = [source.partition("\n")[0] for source in sources(blocks["16.2"].before_answer)]
     assert before.index("pizzeria.start_incident(1, seed=3)") < before.index(
         "pizzeria.start_incident(2, seed=16)"
@@ -161,7 +194,7 @@ def test_added_map_and_hint_calls_are_left_out_of_answer() -> None:
     blocks = blocks_by_exercise(
         *lesson_with_added_cells("00", {"version = ...": ["lab.map()", 'lab.hint("00.1")', "version = 1"]})
     )
-    assert sources(blocks["00.1"].answer)[1:] == ["version = 1"]
+    assert sources(blocks["00.1"].answer) == ["version = 1"]
 
 
 def test_copy_of_given_cell_in_answer_is_run_again() -> None:
@@ -170,7 +203,7 @@ def test_copy_of_given_cell_in_answer_is_run_again() -> None:
     submission.cells.insert(
         [item.source for item in submission.cells].index("second try"), copy.deepcopy(given)
     )
-    assert sources(blocks_by_exercise(submission, original)["16.2"].answer)[1:] == [
+    assert sources(blocks_by_exercise(submission, original)["16.2"].answer)[:2] == [
         given.source,
         "second try",
     ]
@@ -180,7 +213,7 @@ def test_copy_of_given_cell_in_answer_is_run_again() -> None:
 def test_later_cell_followed_by_check_call_is_retried_for_that_exercise(cells: list[str]) -> None:
     blocks = blocks_by_exercise(*lesson_with_added_cells("00", {"## 6 · Clean up": cells}))
     assert sources(blocks["00.1"].retry_cells) == cells[:1]
-    assert cells[0] in sources(blocks["00.6"].before_answer)
+    assert cells[0] in sources(blocks["00.6"].answer)
 
 
 def test_code_added_to_check_cell_is_used_as_retry() -> None:
@@ -225,7 +258,7 @@ def test_unparsable_answer_is_passed_to_kernel_unchanged(source: str) -> None:
             "00", {"version = ...": [source, "lacking"], "## What next": [f"z = {source}"]}
         )
     )
-    assert sources(blocks["00.1"].answer)[1:] == [source, "lacking"]
+    assert sources(blocks["00.1"].answer)[:2] == [source, "lacking"]
     assert {item.role for item in blocks["00.1"].before_answer} == {"given", "prediction"}
 
 

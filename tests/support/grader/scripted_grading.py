@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from queue import Empty
@@ -11,12 +11,14 @@ from typing import Any
 
 import pytest
 
+from aurora_lab.course.formats import notebooks
 from aurora_lab.course.places import COURSE_ENV_VAR
 from aurora_lab.grader import notebook as notebook_module
 from aurora_lab.grader import waiter
 from aurora_lab.grader.items import ExerciseFailedError, GraderFailedError
 from aurora_lab.grader.kernel import KernelDiedError, OutputLimitError
 from aurora_lab.grader.stash_keys import REPORT_KEY
+from support.course.cell_edits import EditedNotebook
 from support.fakes.clock import FakeClock
 from support.fakes.script import patch_imports
 from support.grader.counting_lesson import FILE_NAME, SOLUTIONS, build_lesson, write_course
@@ -25,7 +27,7 @@ RESTORE_CELL = "<restore the learner's definitions>"
 
 
 class FakeKernel:
-    """Runs cells with `exec`. A cell can call `hang()`, `die()`, `flood()` and `forge()`."""
+    """Runs cells with `exec`. A cell can call `hang()`, `die()`, `flood()`, `forge()` and `is_passed(exercise)`."""
 
     def __init__(self, grading: ScriptedGrading, variables: dict[str, Any]) -> None:
         self.process = self
@@ -149,6 +151,8 @@ class ScriptedGrading:
             for item in items:
                 try:
                     item.runtest()
+                except pytest.skip.Exception:
+                    continue
                 except (ExerciseFailedError, GraderFailedError):
                     self.failures[item.name] = item.repr_failure(pytest.ExceptionInfo.from_current())
         finally:
@@ -183,11 +187,12 @@ class ScriptedGrading:
     def _create_environment(self, region: Any, sandbox: Any, lesson: Any, _limits: object) -> SimpleNamespace:
         assert sandbox.level
 
-        def start_kernel() -> FakeKernel:
+        def start_kernel(is_passed: Callable[[str], bool]) -> FakeKernel:
             if not self.can_start_kernel:
                 raise KernelDiedError("It was killed.")
             assert "kernel" not in self.resources
             self.resources.append("kernel")
+            region.variables["is_passed"] = is_passed
             return FakeKernel(self, region.variables)
 
         return self._open(
@@ -196,3 +201,16 @@ class ScriptedGrading:
             read_evidence=lambda exercise: region.variables if exercise in lesson.exercises else {},
             enable_undo=self.undo_notebooks.append,
         )
+
+
+def solve(**changed):
+    """Return the solved lesson. `changed` has other sources by cell id, with underscores for hyphens."""
+    cells = SOLUTIONS | {name.replace("_", "-"): source for name, source in changed.items()}
+    return EditedNotebook(notebooks.loads(build_lesson(cells)))
+
+
+def grade(grading, edited):
+    """Return each exercise's points, and the number of regions that it took."""
+    grading.path.write_text(edited.dumps(), encoding="utf-8")
+    results = sorted(grading.run(), key=lambda result: result["exercise"])
+    return [result["points"] for result in results], len(grading.scales)

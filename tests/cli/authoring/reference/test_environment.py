@@ -20,7 +20,17 @@ DECLARED = [
 ADVICE = f"Update {TABLE_FILE.relative_to(ROOT)}."
 INTERNAL = {
     f"AURORA_LAB_{name}"
-    for name in ("SAVED", "OWNER", "HOSTS", "FORK_SERVER", "NO_DOTFILES", "NO_POSTGIS", "POSTGIS", "ZDOTDIR")
+    for name in (
+        "SAVED",
+        "OWNER",
+        "HOSTS",
+        "FORK_SERVER",
+        "GRADER_SOCKET",
+        "NO_DOTFILES",
+        "NO_POSTGIS",
+        "POSTGIS",
+        "ZDOTDIR",
+    )
 }
 """The lab sets these for its own processes."""
 
