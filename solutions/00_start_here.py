@@ -98,8 +98,9 @@ version = response["DBEngineVersions"][0]["EngineVersion"]
 lab.check("00.1")
 
 # %% [markdown]
-# A failed check says what it saw and what it expected, and offers a hint. Correct your answer, and run it again: the
-# lab first undoes the last run. If you hand this notebook in, **Points** in the toolbar previews your score.
+# If a check fails, correct your answer, and run it again. The lab always goes back to where the exercise began, runs
+# your answer and any cell below it up to the check, and checks. If you hand this notebook in, **Points** in the toolbar
+# previews your score.
 
 # %% [markdown]
 # ## 2 · Create a cluster

@@ -7,7 +7,7 @@ from enum import StrEnum
 from typing import Any, NamedTuple
 
 UNREADABLE = "unreadable"
-"""The `other_noun` of writes that are possible, but can't be confirmed because the database is down."""
+"""The `other_noun` of writes that are possible, but can't be confirmed, as when the database is down."""
 ONE_WAY_CHANGES = ("a promotion", "an upgrade", "a switchover")
 """The `other_noun` of a change that AWS can't undo."""
 

@@ -83,6 +83,7 @@ MOVED = {
     "course.home_page": "course.overview.home_page",
     "course.ipython_changes": "course.kernel.ipython_setup",
     "course.ipython_setup": "course.kernel.ipython_setup",
+    "course.kernel.rerun.read_only": "grader.reading_calls",
     "course.kernel_connection": "course.kernel.kernel_connection",
     "course.kernel_environment": "course.kernel.kernel_environment",
     "course.kernel_guard": "course.kernel.kernel_guard",

@@ -12,7 +12,6 @@ import os
 import re
 from collections.abc import Callable, Iterable
 from datetime import datetime
-from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -44,7 +43,7 @@ from aurora_lab.course.display.retry_advice import build_already_exists_card, re
 from aurora_lab.course.exercises import Evidence
 from aurora_lab.course.facts import UnknownFactError, load_facts
 from aurora_lab.course.formats.editions import read_edition, select_edition_of_file
-from aurora_lab.course.formats.notebooks import NotebookError, cell_mark
+from aurora_lab.course.formats.notebooks import NotebookError
 from aurora_lab.course.kernel.cell_log import CellLog
 from aurora_lab.course.kernel.definitions import Namespace
 from aurora_lab.course.kernel.kernel_connection import connect_to_region, print_to_stderr
@@ -52,6 +51,7 @@ from aurora_lab.course.kernel.kernel_guard import can_undo, find_cell_runner
 from aurora_lab.course.kernel.notebook_name import find_notebook_name
 from aurora_lab.course.kernel.outside_work import find_outside_work
 from aurora_lab.course.kernel.rerun.messages import list_losses
+from aurora_lab.course.kernel.rerun.position import Standing
 from aurora_lab.course.overview.home_page import record_solved, refresh_home_page
 from aurora_lab.course.overview.progress_cards import format_lesson_progress, lesson_card, progress_card
 from aurora_lab.course.overview.review import read_prediction
@@ -72,7 +72,6 @@ from aurora_lab.course.real_aws.session import open_aws_session
 from aurora_lab.course.records.lesson_record import InvalidEvidenceError, LessonRecord, to_json_evidence
 from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.course.records.replay_record import ReplayRecord
-from aurora_lab.course.records.run_journal import read_journal
 from aurora_lab.course.region_view import DNS_TTL_SECONDS
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.drill import build_drill_magic
@@ -86,6 +85,7 @@ from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
 
 if TYPE_CHECKING:
+    from aurora_lab.course.kernel.rerun.runner import CellRunner
     from aurora_lab.course.views.cluster_bill import ClusterBill
 
 CHECK_MODE_ENV_VAR = "AURORA_LAB_CHECKS"
@@ -96,10 +96,6 @@ CONSOLE_PAGES = ("databases", "map", "query", "snapshots", "parameter-groups", "
 MISTAKES_WITHOUT_RETRY = ("not-available", "database-refused", REGION_GONE, CHECK_CRASHED)
 """With these mistakes, the check couldn't judge the answer, so the answer may need no correction."""
 IMPORTED_MODULE = re.compile(r"^import (\w+)$", re.MULTILINE)
-LATER_EXERCISE_NOTICE = (
-    "It stays solved in your progress. If your answer is the same, a later exercise may have changed what it "
-    "checks."
-)
 PASSED_ANYWAY_NOTICE = "The check passed anyway, because it looks at the result and not at your code."
 EARLIER_EDITION_NOTICE = (
     "The lesson has changed since you got this notebook, so this hint may use other names."
@@ -175,6 +171,20 @@ class Lab(LabHelpers, MySqlHelpers):
         """Check an exercise against the region, and show the result."""
         metadata = self._exercise_metadata(exercise)
         record = self._lesson_record(exercise)
+        runner = _find_runner()
+        standing = runner.find_standing(exercise, metadata["variables"]) if runner else Standing()
+        last_passed = record.entry(exercise).get("last_passed", "")
+        title = f"{exercise} {metadata['title']}: {'solved earlier' if last_passed else 'not checked'}"
+        if runner and standing.is_overtaken and (standing.is_edited or last_passed <= standing.answered_at):
+            return runner.ask_to_go_back(exercise, title)
+        if standing.is_edited:
+            advice = "You have edited your answer since it ran. Run it again."
+            return Card(Status.INFO, title, (("", advice),), rerun_button="Run my answer")
+        if standing.is_unfinished and not standing.is_overtaken:
+            advice = (
+                "The cell between your answer and this check hasn't run since your answer did. Run it first."
+            )
+            return Card(Status.INFO, title, (("", advice),))
         record.record_evidence(exercise, self._collect_evidence(metadata))
         if is_being_graded(self._home):  # The request raises unless the check passes.
             self._checker.request(op="check", exercise=exercise)
@@ -184,27 +194,30 @@ class Lab(LabHelpers, MySqlHelpers):
             evidence = {**evidence, EDITION_EVIDENCE: edition}
         verdict = self._checker.request(op="check", exercise=exercise, evidence=evidence)
         if verdict["passed"]:
-            if "passed" not in record.entry(exercise) and ReplayRecord(self._home).has_solved(exercise):
-                return with_replay_notice(self._passed_card(metadata, record, verdict), exercise)
-            if is_answered_by_checkpoint(self._open_notebook(), exercise):
-                return with_checkpoint_notice(self._passed_card(metadata, record, verdict))
-            log = self._cell_log
-            outside = find_outside_work(self._home, exercise) if log.is_answer_only_work(exercise) else []
-            is_missing = bool(outside) and log.was_answer_insufficient(exercise)
-            if not is_missing:
-                record.record_pass(exercise, verdict["seen"])
-                record_solved(self._home, exercise)
-            log.record_check(exercise, passed=True)
-            card = self._passed_card(metadata, record, verdict)
-            return (
-                with_outside_work_notice(card, list_losses(outside), is_needed=is_missing)
-                if outside
-                else card
-            )
+            return self._record_pass(metadata, record, verdict)
+        if runner and standing.is_overtaken:
+            return runner.ask_to_go_back(exercise, title)
         if verdict["name"] not in MISTAKES_WITHOUT_RETRY:
             self._cell_log.record_check(exercise, passed=False)
         record.record_failure(exercise, verdict["name"], verdict["seen"])
-        return self._failed_card(metadata, record, verdict)
+        return self._failed_card(metadata, record, verdict, standing if runner else None)
+
+    def _record_pass(self, metadata: ExerciseMetadata, record: LessonRecord, verdict: Document) -> Card:
+        """Record a pass, unless it earns no point. Return its card."""
+        exercise = metadata["id"]
+        if "passed" not in record.entry(exercise) and ReplayRecord(self._home).has_solved(exercise):
+            return with_replay_notice(self._passed_card(metadata, record, verdict), exercise)
+        if is_answered_by_checkpoint(self._open_notebook(), exercise):
+            return with_checkpoint_notice(self._passed_card(metadata, record, verdict))
+        log = self._cell_log
+        outside = find_outside_work(self._home, exercise) if log.is_answer_only_work(exercise) else []
+        is_missing = bool(outside) and log.was_answer_insufficient(exercise)
+        if not is_missing:
+            record.record_pass(exercise, verdict["seen"])
+            record_solved(self._home, exercise)
+        log.record_check(exercise, passed=True)
+        card = self._passed_card(metadata, record, verdict)
+        return with_outside_work_notice(card, list_losses(outside), is_needed=is_missing) if outside else card
 
     @_card_instead_of_error
     def hint(self, exercise: str) -> Card:
@@ -397,7 +410,19 @@ class Lab(LabHelpers, MySqlHelpers):
         if card.status is Status.PASS:
             self._lesson_record(exercise).record_set_up(exercise)
             self._cell_log.clear()
+            if runner := _find_runner():
+                order = list(runner.cells.texts)
+                runner.outdate_cards(order[order.index(exercise) :] if exercise in order else ())
         return card
+
+    def _go_on(self, exercise: str) -> Any:
+        """Serve the button "Go on from here". Like any cell, this call has already restored the variables."""
+        runner = _find_runner()
+        if runner and runner.has_lost_state():
+            return self.set_up(exercise)
+        if self._missing_imports(exercise):  # The journal doesn't have the cells that a setup ran.
+            self.resume(exercise[:2])
+        return None
 
     @_card_instead_of_error
     def hand_over(self, lesson: str, *names: str) -> Card:
@@ -509,7 +534,9 @@ class Lab(LabHelpers, MySqlHelpers):
                 error_code(error), can_undo=can_undo(shell), is_cell_undone=is_undone
             )
             shell.display_pub.publish(card.mime_bundle())
-        elif may_be_outage(error) and (rows := outage_rows(self._home, None, intended)):
+        elif may_be_outage(error) and (
+            rows := outage_rows(self._home, None, intended, runner.cells.lesson if runner else "")
+        ):
             shell.display_pub.publish(Card(Status.INFO, "", tuple(rows)).mime_bundle())
 
     def _intended_faults(self, exercise: str) -> set[tuple[str, str]]:
@@ -623,21 +650,18 @@ class Lab(LabHelpers, MySqlHelpers):
         first = next((cell.source for cell in self._read_cells(exercise) if cell.cell_type == "code"), "")
         return [name for name in IMPORTED_MODULE.findall(first) if name not in self._namespace()]
 
-    def _failed_card(self, metadata: ExerciseMetadata, record: LessonRecord, verdict: Document) -> Card:
+    def _failed_card(
+        self, metadata: ExerciseMetadata, record: LessonRecord, verdict: Document, standing: Standing | None
+    ) -> Card:
+        """Say what is wrong, and what to do. `standing` is None in an editor whose cells the lab can't follow."""
         exercise = metadata["id"]
         mistake = verdict["name"]
         is_judged = mistake not in MISTAKES_WITHOUT_RETRY
+        own = record.entry(exercise)
         failure = self._cell_log.failure_rows(exercise)
-        rows = [*failure]
-        # If the answer cell failed, don't also report that its result is missing.
-        if mistake != "no-answer" or not self._cell_log.answer_failure(exercise):
-            rows += [("Seen", verdict["seen"]), ("Expected", verdict["expected"])]
-        entries = record.entries()
-        own = entries.get(exercise, {})
-        order = _exercises_in_order(exercise.partition(".")[0], [exercise, *entries])
-        index = order.index(exercise)
-        before = [entries.get(name, {}) for name in order[:index]]
-        after = [entries.get(name, {}) for name in order[index + 1 :]]
+        finding = ("", f"{verdict['seen']} Expected: {verdict['expected']}")
+        rows = [*failure] if self._cell_log.answer_failure(exercise) else [finding, *failure]
+        details = [] if finding in rows or mistake == "no-answer" else [finding]
         # A check's explanation assumes that the answer ran to its end.
         why = verdict.get("diagnosis" if failure else "explanation")
         blanks = [f"`{name}`" for name in metadata["variables"] if self._namespace().get(name) is ...]
@@ -645,56 +669,51 @@ class Lab(LabHelpers, MySqlHelpers):
             why = f"Replace the `...` in {' and '.join(blanks)} with your answer."
         if why:
             rows.append(("Why", why))
-        rows += outage_rows(self._home, verdict.get("databases"), self._intended_faults(exercise))
-        if not failure and "passed" in own and any("passed" in entry for entry in after):
-            rows.append(("Note", LATER_EXERCISE_NOTICE))
+        rows += outage_rows(
+            self._home, verdict.get("databases"), self._intended_faults(exercise), record.lesson
+        )
         if self._namespace() and self._missing_imports(exercise):
             rows.append(
-                ("Note", "This kernel doesn't have the lesson's definitions. `lab.resume()` restores them.")
+                ("", "This kernel doesn't have the lesson's definitions. `lab.resume()` restores them.")
             )
+        if mistake != REGION_GONE and self._is_out_of_order(record, exercise, standing):
+            offer = (
+                "If this exercise needs something that you skipped or left unsolved, or that other cells have changed, "
+                f'`lab.set_up("{exercise}")` takes the lesson to its start.'
+            )
+            is_own_mistake = not failure and (bool(blanks) or mistake in metadata["mistakes"])
+            (details if is_own_mistake else rows).append(("Out of order?", offer))
         if is_judged:
-            rows += self._retry_rows(exercise, own.get("tries", 0))
-        # Where creating the cluster is the task, a missing cluster is one of the exercise's own mistakes.
-        is_cluster_gone = (
-            mistake == "no-cluster"
-            and "no-cluster" not in metadata["mistakes"]
-            and any("passed" in entry for entry in before)
-        )
-        # Offer the hint without showing it, so that learners can think first.
-        if is_judged and not is_cluster_gone:
+            rows += self._retry_rows(own.get("tries", 0))
+            # Offer the hint without showing it, so that learners can think first.
             all_seen = own.get("hints", 0) >= metadata["hints"]
             no_more_hints = f"You've seen all the hints. {self._solution_instructions(exercise)}"
             rows.append(("Hint", no_more_hints if all_seen else self._format_hint_offer(exercise)))
-        is_out_of_order = (
-            any(entry.keys() & {"passed", "tries"} for entry in after)
-            or any("set_up" in entry for entry in before)
-            or is_cluster_gone
-            or (mistake != REGION_GONE and ReplayRecord(self._home).has_solved(exercise))
-        )
-        if is_out_of_order and self._can_set_up(exercise) and "passed" not in own:
-            offer = f'If other exercises have changed what this one needs, `lab.set_up("{exercise}")` restores it.'
-            rows.append(("Out of order?", offer))
         outcome = "fails now, but you solved it earlier" if "passed" in own else "not yet"
-        return Card(Status.FAIL, f"{exercise} {metadata['title']}: {outcome}", tuple(rows))
+        title = f"{exercise} {metadata['title']}: {outcome}"
+        return Card(Status.FAIL, title, tuple(rows), (("", "Details"), *details) if details else ())
 
-    def _retry_rows(self, exercise: str, failures: int) -> list[CardRow]:
+    def _is_out_of_order(self, record: LessonRecord, exercise: str, standing: Standing | None) -> bool:
+        """Return whether the region may not be where the exercise begins, and `set_up` can take it there."""
+        entries = record.entries()
+        order = _exercises_in_order(record.lesson, [exercise, *entries])
+        index = order.index(exercise)
+        has_gone_on = any(entries.get(name, {}).keys() & {"passed", "tries"} for name in order[index + 1 :])
+        # A setup may leave out the sections that its exercise doesn't need.
+        has_partial_setup = any(
+            "set_up" in entries.get(name, {}) and not self._metadata.get(name, {}).get("has_full_setup")
+            for name in order[:index]
+        )
+        has_gap = standing.has_gap if standing else has_gone_on
+        return self._can_set_up(exercise) and (
+            has_gap or has_partial_setup or ReplayRecord(self._home).has_solved(exercise)
+        )
+
+    def _retry_rows(self, failures: int) -> list[CardRow]:
         if os.environ.get(CHECK_MODE_ENV_VAR) == "raise":
             return []  # The advice is for the learner's own region, and a grader's is temporary.
-        shell = ipython_shell()
-        marks = [cell_mark(cell) for cell in self._read_cells(exercise) if cell.cell_type == "code"]
         return retry_rows(
-            can_undo=bool(shell) and can_undo(shell),
-            is_in_kernel=bool(shell),
-            has_cells_between=any(
-                (mark.get("role"), mark.get("exercise"), following.get("role"))
-                == ("answer", exercise, "given")
-                for mark, following in pairwise(marks)
-            ),
-            failures=failures,
-            will_undo=any(
-                (run.role, run.exercise) == ("answer", exercise) and run.changes_region
-                for run in read_journal(self._home, exercise.partition(".")[0])
-            ),
+            can_undo=bool(_find_runner()), is_in_kernel=bool(ipython_shell()), failures=failures
         )
 
     def _can_set_up(self, exercise: str) -> bool:
@@ -735,6 +754,10 @@ def _exercises_in_order(lesson: str, recorded: Iterable[str]) -> list[str]:
         (entry.exercises for entry in read_catalog(find_places().lessons) if entry.number == lesson), ()
     )
     return [*listed, *sorted(set(recorded) - set(listed), key=lambda name: (len(name), name))]
+
+
+def _find_runner() -> CellRunner | None:
+    return find_cell_runner(shell) if (shell := ipython_shell()) else None
 
 
 def _display_now(card: Card, **options: Any) -> Card:

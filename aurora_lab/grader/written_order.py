@@ -37,9 +37,9 @@ from aurora_lab.course.formats.cell_roles import (
 )
 from aurora_lab.course.formats.lesson_source import GIVEN, LEARNER_ROLES
 from aurora_lab.course.formats.notebooks import Notebook
-from aurora_lab.course.kernel.rerun.read_only import FUNCTIONS, METHODS, READING_CALL
 from aurora_lab.grader.copied_values import MAX_CELL_CHARACTERS
 from aurora_lab.grader.missing_definitions import PARSE_ERRORS
+from aurora_lab.grader.reading_calls import FUNCTIONS, METHODS, READING_CALL
 
 EDITED = "edited"
 """The role of a cell of the lesson that was split, merged or shortened, and has no code of the learner's."""

@@ -24,6 +24,7 @@ from aurora_lab.course.checking.checker import CheckerUnavailableError, grading_
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.kernel.rerun.lesson_cells import LessonCell
+from aurora_lab.course.kernel.rerun.position import Standing
 from aurora_lab.course.lab import CHECK_MODE_ENV_VAR, CheckFailedError, Lab
 from aurora_lab.course.places import COURSE_ENV_VAR, CourseError, find_places
 from aurora_lab.course.records.lesson_record import LessonRecord
@@ -39,6 +40,7 @@ EXERCISE_INFO = {
     "points": 1,
     "hints": 3,
     "variables": ["x"],
+    "mistakes": [],
     "letters": "abc",
     "right": "b",
     "why": "Because of [1.1].",
@@ -107,17 +109,6 @@ def test_failed_check_after_pass_says_solved_before(notebook: FakeNotebook) -> N
     assert "99.1 One: fails now, but you solved it earlier" in repr(notebook.lab.check("99.1"))
 
 
-def test_failed_check_after_later_pass_suggests_later_exercise_as_cause(notebook: FakeNotebook) -> None:
-    notebook.variables["x"] = 3
-    notebook.lab.check("99.1")
-    notebook.variables["x"] = 4
-    assert "later exercise" not in repr(notebook.lab.check("99.1"))
-    notebook.lab._lesson_record("99.2").record_pass("99.2")
-    rows = dict(notebook.lab.check("99.1").rows)
-    assert rows["Why"] == "Count again."
-    assert "a later exercise may have changed" in rows["Note"]
-
-
 @pytest.mark.parametrize(
     ("transformers", "advice"),
     [([], "`!aurora-lab reset"), (None, "`aurora-lab reset")],
@@ -133,15 +124,48 @@ def test_editor_without_undo_is_told_to_start_over_after_three_failures(
     assert advice in rows[2]
 
 
-@pytest.mark.parametrize(("exercise", "has_cells_between"), [("07.2", False), ("07.5", True)])
-def test_with_undo_a_card_says_how_to_retry_only_if_other_cells_have_to_run(
-    notebook, monkeypatch, exercise, has_cells_between
-):
-    shell = SimpleNamespace(ast_transformers=[SimpleNamespace(before_cell=None)])
-    patch_imports(monkeypatch, lab_module, ipython_shell=lambda: shell)
-    monkeypatch.setitem(EXERCISE_INFO, "id", exercise)
+@pytest.fixture
+def standing(monkeypatch):
+    """Returns a function that sets what the kernel's journal says about the exercise."""
+
+    def set_standing(**fields):
+        runner = SimpleNamespace(
+            find_standing=lambda *_: Standing(**fields),
+            ask_to_go_back=lambda _, title: Card(Status.INFO, title, rerun_button="Go back"),
+        )
+        monkeypatch.setattr(lab_module, "_find_runner", lambda: runner)
+
+    return set_standing
+
+
+def test_red_card_has_the_finding_the_reason_and_the_hint(notebook, standing):
+    standing()
+    notebook.variables["x"] = 4
     for _ in range(3):
-        assert ("To retry" in dict(notebook.lab.check(exercise).rows)) is has_cells_between
+        finding, why, hint = notebook.lab.check("99.1").rows
+    assert (finding, why, hint[0]) == (("", "x is 4. Expected: 3."), ("Why", "Count again."), "Hint")
+
+
+@pytest.mark.parametrize("x", [3, 4])
+@pytest.mark.parametrize(
+    ("field", "advice"),
+    [("is_edited", "Run my answer"), ("is_unfinished", "hasn't run"), ("is_overtaken", "Go back")],
+)
+def test_check_neither_passes_nor_blames_an_answer_out_of_order(notebook, standing, *, x, field, advice):
+    standing(**{field: True})
+    notebook.variables["x"] = x
+    card = notebook.lab.check("99.1")
+    assert (card.title, advice in repr(card) + card.rerun_button) == ("99.1 One: not checked", True)
+    assert notebook.lab._lesson_record("99.1").entry("99.1").keys().isdisjoint({"passed", "tries"})
+
+
+@pytest.mark.parametrize(("x", "outcome"), [(3, "passed"), (4, "solved earlier")])
+def test_solved_exercise_does_not_turn_red_because_of_later_cells(notebook, standing, x, outcome):
+    notebook.variables["x"] = 3
+    notebook.lab.check("99.1")
+    standing(is_overtaken=True)
+    notebook.variables["x"] = x
+    assert notebook.lab.check("99.1").title == f"99.1 One: {outcome}"
 
 
 def test_card_of_an_answer_that_stopped_does_not_add_that_its_result_is_missing(notebook, monkeypatch):
@@ -165,9 +189,8 @@ def test_failed_check_does_not_offer_to_end_the_exercises_own_outage(notebook, m
 
 def test_error_in_an_answer_does_not_offer_to_end_the_exercises_own_outage(notebook, monkeypatch):
     patch_everywhere(monkeypatch, client, call_lab_api=lambda *_, **__: {"zones": ["us-west-2a"]})
-    patch_imports(
-        monkeypatch, lab_module, find_cell_runner=lambda _: SimpleNamespace(current_cell=ANSWER_CELL)
-    )
+    runner = SimpleNamespace(current_cell=ANSWER_CELL, cells=SimpleNamespace(lesson="99"))
+    patch_imports(monkeypatch, lab_module, find_cell_runner=lambda _: runner)
     monkeypatch.setitem(EXERCISE_INFO, "outages", [["az", "us-west-2a"]])
     notebook.lab.exercises("99")
     cards = []

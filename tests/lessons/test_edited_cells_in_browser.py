@@ -77,7 +77,6 @@ def test_corrections_work_and_points_equal_the_green_cards():
         page.keyboard.press("Control+Shift+Minus")
         expect(answers("00.3")).to_have_count(2)
         run(answers("00.3").first, solutions["00.3"].partition("rds.get_waiter")[0])
-        run(answers("00.3").last)
         expect_card("00.3", ": passed")
 
         # A new cell, which is run twice.

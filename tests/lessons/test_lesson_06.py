@@ -11,10 +11,7 @@ import pytest
 
 from aurora_lab.course.checking.verdicts import run_check
 from aurora_lab.course.exercises import Mistake, load_lesson
-from aurora_lab.course.formats.editions import read_solution
-from aurora_lab.course.kernel.rerun.read_only import only_reads
 from aurora_lab.course.places import find_places
-from support.course.lesson_sources import load_source
 
 pytestmark = pytest.mark.extended
 
@@ -319,9 +316,3 @@ def test_production_range_may_have_any_maximum_between_headroom_and_budget(low, 
 def test_monthly_prices_may_be_rounded_and_use_any_month(serverless, provisioned, mistake, load, factor):
     evidence = load | {"serverless": f"${serverless * factor:,.2f}", "provisioned": provisioned * factor}
     assert run_check(LESSON["06.10"], None, evidence).name == mistake
-
-
-@pytest.mark.parametrize("exercise", ["06.2", "06.4"])
-def test_reading_can_be_corrected_without_a_rollback(exercise):
-    (helper,) = (cell.source for cell in load_source("06").cells if "def metric_values" in cell.source)
-    assert only_reads(f"{helper}\n{read_solution(find_places(), exercise)}", {})

@@ -9,8 +9,6 @@ import pytest
 
 from aurora_lab.course.checking.verdicts import Verdict, run_check
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.formats.editions import read_solution
-from aurora_lab.course.kernel.rerun.read_only import only_reads
 from aurora_lab.course.places import find_places
 from aurora_lab.models.plan import read_plan
 from support.course.lesson_sources import load_source
@@ -329,8 +327,3 @@ snapshots = [ { gb = 200, count = 12 } ]
 )
 def test_portal_check_judges_the_bill_and_not_the_wording(old, new, mistake):
     assert run_exercise_check("09.13", {}, {"portal": PORTAL.replace(old, new)}).name == mistake
-
-
-@pytest.mark.parametrize("exercise", ["09.1", "09.2"])
-def test_calculation_can_be_corrected_without_a_rollback(exercise):
-    assert only_reads(read_solution(find_places(), exercise), {})

@@ -2,7 +2,8 @@
 // It only changes what JupyterLab shows. The files stay plain notebooks, and each button stands for code that one can type.
 
 import {
-  LessonFlow, cardNode, cardText, findAnswer, hasFailed, isAnswer, isCheck, isMarkdown, isRunning, markOf, roles, sourceOf,
+  LessonFlow, cardNode, cardText, findAnswer, hasFailed, hasPassed, isAnswer, isCheck, isMarkdown, isRunning, markOf, roles,
+  sourceOf,
 } from "./lesson_flow.js";
 
 const HOME_PAGE = "Home.md";
@@ -24,6 +25,7 @@ const CONSOLE_BLOCK = /^# From the console: .*\n((?:.*\n)*?)# End of the console
 const SHOW_ELAPSED_AFTER_SECONDS = 3;
 // A notebook that has just opened goes on rendering for seconds.
 const OPENING_TICKS = 50;
+const HIDDEN_POLL_MILLISECONDS = 200;
 const TYPING_PAUSE_MILLISECONDS = 300;
 // The calls that get a button where a card quotes them. A card may quote a learner's data, so each pattern is exact.
 const ACTIONS = [
@@ -205,6 +207,10 @@ class LessonPage {
     actions.executed.connect(onExecuted);
     panel.disposed.connect(() => actions.executed.disconnect(onExecuted));
     this.#actions = actions;
+    panel.sessionContext.iopubMessage.connect((_, { content }) => {
+      const cards = content.transient?.aurora_lab_undone;
+      if (cards && !panel.isDisposed) this.flow.outdateCards(cards);
+    });
     // JupyterLab renders cells as they scroll into view, and again whenever they run.
     const observer = new MutationObserver(() => this.#schedule());
     observer.observe(panel.content.node, { childList: true, subtree: true });
@@ -222,14 +228,32 @@ class LessonPage {
 
   // An exercise begins below the check before it, because its prediction comes before its heading. That check may be
   // in a folded section.
-  scrollToExercise(exercise) {
+  async scrollToExercise(exercise) {
     const { content } = this.#panel;
+    // JupyterLab restores the tabs of the last visit behind the home page.
+    while (!content.isVisible && !content.isDisposed) await new Promise((resume) => setTimeout(resume, HIDDEN_POLL_MILLISECONDS));
     const answer = content.widgets.findIndex((cell) => isAnswer(cell) && markOf(cell).exercise === exercise);
     if (answer < 0) return;
     const start = content.widgets.slice(0, answer).findLastIndex(isCheck) + 1;
     this.flow.advanceFrom(start);
     const { node } = content.activeCell;
     this.flow.keepInView(content.activeCell, () => node.scrollIntoView({ block: "start" }), undefined, OPENING_TICKS);
+    this.#addGoOnButton(content.activeCell, content.widgets.slice(start, answer + 1), exercise);
+  }
+
+  // `cells` are those of the exercise, down to its answer.
+  #addGoOnButton(cell, cells, exercise) {
+    const answer = cells.at(-1);
+    const row = createButton(answer, "Go on from here", "Restores this lesson's variables", async () => {
+      const isReady = await this.#runBelow(answer, `lab._go_on("${exercise}")`, { silent: false });
+      const isNext = (other) => markOf(other).role === "given" && !other.model.executionCount && !other.isHidden;
+      if (isReady) this.flow.goTo(cells.find(isNext) ?? answer);
+      row.remove();
+    });
+    row.classList.add("aurora-lab-go-on");
+    row.firstElementChild.classList.add("aurora-lab-primary");
+    cell.ready.then(() => cell.node.prepend(row));
+    this.#actions.executionScheduled.connect((_, { notebook }) => notebook === this.#panel.content && row.remove(), this.#panel);
   }
 
   addReferences(references) {
@@ -290,6 +314,7 @@ class LessonPage {
         const answer = findAnswer(cells, exercise);
         this.#showMissingPoint(cell, answer, cells);
         this.#addCheckButton(cell, answer);
+        cell.node.toggleAttribute("data-aurora-lab-edited", hasPassed(cell) && Boolean(answer?.model.isDirty));
         hideRepeatedAdvice(answer, cell);
       }
       if (isMarkdown(cell)) {
@@ -301,7 +326,8 @@ class LessonPage {
         this.#addCallButton(cell, code);
       }
       for (const slot of cell.node.querySelectorAll(".jp-OutputArea-output .aurora-lab-rerun:empty")) {
-        slot.append(createButton(cell, slot.title, "Runs this cell again", () => this.#run(cell)));
+        const target = () => (role === "check" && this.#findAnswerCell(exercise)) || cell;
+        slot.append(createButton(cell, slot.title, "Runs the cell again", () => this.#run(target())));
       }
     });
     if (!this.#references) return;
@@ -319,6 +345,12 @@ class LessonPage {
         if (this.#isNew(card)) this.#linkCitations(card);
       }
     });
+  }
+
+  // The first of an answer's cells that isn't one that the learner has added.
+  #findAnswerCell(exercise) {
+    const parts = this.#panel.content.widgets.filter((cell) => isAnswer(cell) && markOf(cell).exercise === exercise);
+    return parts.find((cell) => cell.model.getMetadata("aurora_lab")) ?? parts[0];
   }
 
   #addHomeButton(cell) {
@@ -344,7 +376,7 @@ class LessonPage {
     if (!cell.node.querySelector(".jp-Cell-outputWrapper")) return; // It isn't rendered yet.
     let row = cell.node.querySelector(":scope > .aurora-lab-actions");
     if (!row) cell.node.append((row = createButton(cell, "Check now", sourceOf(cell), () => this.#run(cell))));
-    row.hidden = hasPassed(cell) || isRunning(cell);
+    row.hidden = hasPassed(cell) || isRunning(cell) || Boolean(cell.node.querySelector(".aurora-lab-rerun"));
     // After a mistake, make clear that this button doesn't rerun the answer.
     const label = hasFailed(cell) && answer?.model.executionCount ? "Rerun only the check" : "Check now";
     if (row.firstElementChild.textContent !== label) row.firstElementChild.textContent = label;
@@ -473,20 +505,23 @@ class LessonPage {
     else code.parentElement.append(button);
   }
 
-  // Runs a call of `lab`, and adds what it shows to a cell's outputs.
-  async #runBelow(cell, call) {
+  // Runs a call of `lab`, and adds what it shows to a cell's outputs. Returns whether it showed no card.
+  async #runBelow(cell, call, { silent = true } = {}) {
     const { context, sessionContext } = this.#panel;
     if (call.startsWith("lab.set_up")) await context.save(); // It may need the earlier answers.
     await sessionContext.ready;
     const kernel = sessionContext.session?.kernel;
     if (!kernel) throw new Error("This notebook has no kernel. Choose Kernel > Restart Kernel, and try again.");
-    const code = `from aurora_lab import lab\n__import__("IPython").display.display(${call})`;
-    const future = kernel.requestExecute({ code, silent: true, store_history: false, stop_on_error: false });
+    const code = `from aurora_lab import lab\n__import__("IPython").display.display(*filter(None, [${call}]))`;
+    const future = kernel.requestExecute({ code, silent, store_history: false, stop_on_error: false });
+    let hasCard = false;
     future.onIOPub = ({ header: { msg_type: type }, content: { transient, ...content } }) => {
+      hasCard ||= type === "display_data";
       if (["stream", "display_data", "error"].includes(type)) cell.model?.outputs.add({ output_type: type, ...content });
     };
     await future.done;
     this.flow.keepInView(cell, () => cell.node.scrollIntoView({ block: "nearest" }));
+    return !hasCard;
   }
 
   // A paragraph gets one link, at its end, to the sources of all its claims.
@@ -544,8 +579,6 @@ class LessonPage {
 const isIn = (source, { cli, boto3 }) => source.includes(cli.trim()) || source.includes(boto3.trim());
 
 const isOptional = (cell) => cell.node.hasAttribute("data-aurora-lab-optional");
-
-const hasPassed = (check) => cardText(check).startsWith("✓");
 
 // The kernel puts an error's cause below its cell, too, because other editors don't run the check by themselves.
 function hideRepeatedAdvice(answer, check) {

@@ -20,7 +20,9 @@ from aurora_lab.course.facts import load_facts
 from aurora_lab.course.glossary import load_terms
 from aurora_lab.course.learning_paths import LEARNING_PATHS
 from aurora_lab.course.places import find_places, read_learner_catalog
+from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
+from aurora_lab.course.records.run_journal import read_journal
 from aurora_lab.course.views.map_feed import MapFeed
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.controlplane.release import release_version
@@ -42,13 +44,20 @@ def render_references() -> dict[str, Any]:
 
 
 def find_next_exercises(home: Home) -> dict[str, str]:
-    """Return the next required exercise of each lesson that is begun but not done, by the lesson's number."""
+    """Return the exercise at which the learner stopped in each lesson that is begun, by the lesson's number."""
     solved = ProgressLog(home).solved_exercises()
-    return {
-        entry.number: upcoming[0]
-        for entry in read_learner_catalog(find_places().lessons, resolve_workspace(None))
-        if solved.keys() & set(entry.exercises) and (upcoming := entry.upcoming(solved))
-    }
+    stops = {}
+    for entry in read_learner_catalog(find_places().lessons, resolve_workspace(None)):
+        last = next((run for run in read_journal(home, entry.number)[::-1] if run.role == "answer"), None)
+        answered_at = last.period[0] if last and last.period else ""
+        if (
+            last
+            and LessonRecord(home, entry.number).entry(last.exercise).get("last_passed", "") <= answered_at
+        ):
+            stops[entry.number] = last.exercise
+        elif solved.keys() & set(entry.exercises) and (upcoming := entry.upcoming(solved)):
+            stops[entry.number] = upcoming[0]
+    return stops
 
 
 def describe_cells(content: Any) -> dict[str, Any]:

@@ -1,10 +1,11 @@
-// Keeps a learner on a lesson's core: folds the optional sections, runs each check after its answer, and lets Shift-Enter
+// Keeps a learner on a lesson's core: folds the optional sections, runs an answer's cells up to its check, and lets Shift-Enter
 // pass over what needs no key press, and keeps a cell's result in view. It all follows from the cells' headings and roles,
 // and nothing is saved in the file.
 
 // Notebooks of earlier releases say "If you have time". See lesson_source.py.
 const OPTIONAL_HEADING = /^(\d+ · )?(Optional\b|If you have time)/;
 const ONLY_PREDICTION = /^(#.*\n)*choice\s*=\s*(["']).?\2\s+lab\.predict\([^()]*\)\s*$/;
+const LESSON_CELL_ID = /^cell-/; // JupyterLab gives the learner's own cells a UUID.
 const ONLY_CHECK = /^lab\.check\([^()]*\)\s*$/;
 
 // Matches a section's prerequisites, which stay visible while the section is folded. See writing-lessons.md.
@@ -42,11 +43,14 @@ export const cardNode = (check) =>
   check.node.querySelectorAll(".jp-OutputArea-child")[cardIndex(check)]?.querySelector(".jp-RenderedHTML > div");
 export const isRunning = (cell) => cell.model?.executionState === "running";
 export const hasFailed = (check) => cardText(check).startsWith("✗");
+export const hasPassed = (check) => cardText(check).startsWith("✓");
 const hasError = (cell) => outputsOf(cell).some(({ type }) => type === "error");
 // Predictions run on a click and checks run after the answer, so hide their code unless the learner has added to it.
 const hidesCode = (cell) =>
   cell.model.type === "code" &&
   Boolean({ prediction: ONLY_PREDICTION, check: ONLY_CHECK }[markOf(cell).role]?.test(sourceOf(cell)));
+
+const errorNameOf = (run) => run.then(() => undefined, (reason) => reason?.errorName);
 
 const headingsOf = (cell) =>
   isMarkdown(cell) ? [...sourceOf(cell).replace(/^```[^]*?^```/gm, "").matchAll(/^## +(.*)/gm)].map(([, text]) => text) : [];
@@ -67,7 +71,7 @@ export class LessonFlow {
   #open = new Set();
   #hidden = new WeakSet();
   #batch; // the cells that one command is starting
-  #awaitedChecks = new Set();
+  #awaitedChecks = new Map(); // with the cells that run before each
   #scrolling = new AbortController();
 
   // `createToggle(action)` returns a button.
@@ -206,7 +210,9 @@ export class LessonFlow {
       sections.length > 1 &&
       sections.slice(1).every(this.#isFolded) &&
       (sourceOf(cell).startsWith("## ") || this.#isFolded(sections[0]));
-    const isStop = (item) => this.#awaitedChecks.has(item.cell) || (!hidesCode(item.cell) && !isOnlyTitle(item));
+    const queued = [...this.#awaitedChecks.values()].flat();
+    const isStop = (item) =>
+      this.#awaitedChecks.has(item.cell) || !(hidesCode(item.cell) || isOnlyTitle(item) || queued.includes(item.cell));
     const next = this.#outline()
       .slice(index)
       .find((item) => !folded.has(item.cell) && isStop(item));
@@ -214,6 +220,11 @@ export class LessonFlow {
     if (cell === this.#notebook.activeCell) return;
     this.#select(cell, "command");
     this.#scrollTo(cell, "smart");
+  }
+
+  goTo(cell) {
+    this.#select(cell, isAnswer(cell) ? "edit" : "command");
+    this.keepInView(cell, () => cell.node.scrollIntoView({ block: "nearest" }));
   }
 
   #select(cell, mode) {
@@ -234,15 +245,16 @@ export class LessonFlow {
     if (this.#foldedCells().has(cell)) return true;
     // JupyterLab starts all cells of one command before any of them awaits.
     const batch = (this.#batch ??= new Set()).add(cell);
-    const check = isCheck(cell) ? cell : this.#checkAfter(cell);
-    if (check && batch.size === 1) this.#awaitedChecks.add(check);
+    const following = this.#cellsUpToCheck(cell);
+    const check = isCheck(cell) ? cell : following.at(-1);
+    if (check && batch.size === 1) this.#awaitedChecks.set(check, following);
     const result = runCell(options);
     await Promise.resolve();
     this.#batch = undefined;
     if (batch.size === 1 && cell.model?.type === "code") this.showOutput(cell, check);
-    const failure = result.then(() => undefined, (reason) => reason?.errorName);
-    if (check && !batch.has(check)) {
-      this.#runCheck(cell, check, failure, () => runCell({ ...options, cell: check }));
+    const failure = errorNameOf(result);
+    if (following.length && !following.some((other) => batch.has(other))) {
+      this.#runUpToCheck(cell, following, failure, (other) => runCell({ ...options, cell: other }));
     } else if (check && batch.size === 1) {
       failure.then((errorName) => this.#showResult(cell, check, errorName));
     } else {
@@ -252,27 +264,41 @@ export class LessonFlow {
     return result;
   }
 
-  // Some exercises have a given cell between the answer and the check. The check then runs after the given cell.
-  #checkAfter(cell) {
-    const { widgets } = this.#notebook;
-    const hasCode = (other) => other.model.type === "code" && sourceOf(other).trim();
-    if (cell.model.type !== "code" || isCheck(cell)) return undefined;
-    const next = widgets.slice(widgets.indexOf(cell) + 1).find(hasCode);
-    return next && isCheck(next) && hidesCode(next) ? next : undefined;
+  // Returns the cells that run after this one, of which the last is its check, or [] if the learner runs the next one.
+  #cellsUpToCheck(cell) {
+    if (cell.model.type !== "code" || isCheck(cell)) return [];
+    const below = this.#notebook.widgets.slice(this.#notebook.widgets.indexOf(cell) + 1);
+    const cells = below.slice(0, below.findIndex(isCheck) + 1);
+    // A cell of the learner's own, such as one that asks for a hint, doesn't belong to the answer.
+    const code = cells.filter((other) => other.model.type === "code" && sourceOf(other).trim() && markOf(other).role !== "own");
+    const above = cells.slice(0, cells.indexOf(code.at(-2)) + 1);
+    const isAnswerCell = (other) => other.model.getMetadata("aurora_lab")?.role === "answer";
+    const hasTextToRead = above.some((other) => isMarkdown(other) && LESSON_CELL_ID.test(other.model.id));
+    return hasTextToRead || (above.some(isAnswerCell) && !isAnswerCell(cell)) ? [] : code;
   }
 
-  async #runCheck(cell, check, failure, run) {
-    // It is queued at once, or the next cells that the learner runs could get ahead of it.
-    const queued = run().catch(() => {});
-    const errorName = await failure;
-    await queued;
-    // The kernel drops its queue after an error. A cell that only asked whether to undo has nothing to check yet.
-    const isDropped = errorName && errorName !== "CellNotRunError" && !check.model?.executionCount;
-    if (errorName === "CellNotRunError" && check.model && !isRunning(cell)) {
-      check.model.executionState = "idle"; // JupyterLab would go on showing it as running.
+  async #runUpToCheck(cell, following, failure, run) {
+    // They are queued at once, or the next cells that the learner runs could get ahead of them.
+    const errors = await Promise.all([failure, ...following.map((other) => errorNameOf(run(other)))]);
+    const errorName = errors.slice(0, -1).find(Boolean);
+    const check = following.at(-1);
+    if (errorName && !check.isDisposed && !isRunning(cell)) {
+      // The kernel drops its queue after an error, and JupyterLab would go on showing those cells as running.
+      for (const { model } of following) if (model) model.executionState = "idle";
+      // A cell that only asked whether to undo has nothing to check yet.
+      if (errorName !== "CellNotRunError" && !check.model.executionCount) await run(check).catch(console.warn);
     }
-    if (isDropped && !check.isDisposed && !isRunning(cell)) await run().catch(console.warn);
     this.#showResult(cell, check, errorName);
+  }
+
+  // Replaces the cards whose work the kernel has undone. `cards` has an output's data for each exercise.
+  outdateCards(cards) {
+    for (const check of this.#notebook.widgets.filter(isCheck)) {
+      const data = cards[markOf(check).exercise];
+      if (!data || !check.model.executionCount || isRunning(check)) continue;
+      check.model.outputs.clear();
+      check.model.outputs.add({ output_type: "display_data", data, metadata: {} });
+    }
   }
 
   // Goes on after a pass, and back into the answer after a mistake, unless the learner has gone somewhere else.
@@ -287,12 +313,13 @@ export class LessonFlow {
     if (!isNear) return;
     const answer = findAnswer(widgets, markOf(check).exercise);
     if (hasFailed(check)) this.#select(answer ?? cell, "edit");
-    else if (activeCell === check) this.advanceFrom(activeCellIndex + 1);
+    else if (activeCell === check && hasPassed(check)) this.advanceFrom(activeCellIndex + 1);
     this.showOutput(cell, check);
   }
 
   // Shift-Enter has gone on, and Run All has scrolled to the end, by the time a cell fails.
   #showError(cell) {
+    for (const item of this.#outline()) if (item.cell === cell) this.#open.add(item.sections[0].id);
     if (cell.isDisposed || this.#notebook.mode !== "command") return;
     this.#select(cell, "command");
     this.showOutput(cell);

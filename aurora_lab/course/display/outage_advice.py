@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Collection
 
-from aurora_lab.common.home import Home
+from aurora_lab.common.home import APP_ID_VARIABLE, LESSON_APP_ID_PREFIX, Home
 from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.display.cards import CardRow
 from aurora_lab.emulator.client import client
@@ -24,17 +25,20 @@ DESCRIPTIONS = {
 
 
 def outage_rows(
-    home: Home, clusters: Collection[str] | None = None, intended: Collection[Fault] = ()
+    home: Home, clusters: Collection[str] | None = None, intended: Collection[Fault] = (), lesson: str = ""
 ) -> list[CardRow]:
     """Return a card row for each outage. The wording is neutral, because some exercises need an outage.
 
     With `clusters`, the storage nodes of other clusters are left out. `intended` has the kind and name of each fault
-    that the exercise is known to need.
+    that the exercise is known to need. Outages that affect only other lessons than `lesson` are left out. By default,
+    it is the one whose cell is running.
     """
+    lesson = lesson or os.environ.get(APP_ID_VARIABLE, "").removeprefix(LESSON_APP_ID_PREFIX)
     return [
         ("Outage", _describe_outage(fault, intended))
         for fault in fetch_faults(home)
         if clusters is None or "cluster" not in fault or fault["cluster"] in clusters
+        if not lesson or lesson in fault.get("lessons", [lesson])
     ]
 
 

@@ -19,28 +19,20 @@ DELETE_CALLS = {
 """By AWS's error code, or by SQLSTATE."""
 
 
-def retry_rows(
-    *, can_undo: bool, is_in_kernel: bool, has_cells_between: bool, failures: int, will_undo: bool = False
-) -> list[CardRow]:
-    """Return a row that says how to retry after a failed check, or [] if rerunning the answer is enough.
+def retry_rows(*, can_undo: bool, is_in_kernel: bool, failures: int) -> list[CardRow]:
+    """Return a row that says how to start over, or [] if rerunning the answer is enough.
 
-    `has_cells_between` says whether there are given cells between the answer and its check. Outside a kernel, the
-    learner's editor is unknown. `will_undo` says that the answer's last run has changed the region.
+    Outside a kernel, the learner's editor is unknown.
     """
-    advice = (
-        ["After a correction, run your answer and the cells up to this check."] if has_cells_between else []
+    if can_undo or failures < FAILURES_BEFORE_START_OVER:
+        return []
+    editor = (
+        "In this editor, the lab can't undo your answer's last run."
+        if is_in_kernel
+        else "Only JupyterLab and VS Code undo your answer's last run."
     )
-    if can_undo and will_undo:
-        advice.append("Correct your answer in its cell, and keep any steps that were right.")
-    if not can_undo and failures >= FAILURES_BEFORE_START_OVER:
-        editor = (
-            "In this editor, the lab can't undo your answer's last run."
-            if is_in_kernel
-            else "Only JupyterLab and VS Code undo your answer's last run."
-        )
-        start_over = START_OVER.format(prompt="!" if is_in_kernel else "")
-        advice.append(f"{editor} If its changes are in the way, {start_over}")
-    return [("To retry", " ".join(advice))] if advice else []
+    start_over = START_OVER.format(prompt="!" if is_in_kernel else "")
+    return [("To retry", f"{editor} If its changes are in the way, {start_over}")]
 
 
 def build_already_exists_card(code: str, *, can_undo: bool, is_cell_undone: bool = True) -> Card:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from dataclasses import dataclass
 from typing import Any
 
@@ -10,12 +9,7 @@ from aurora_lab.course.display.cards import CardRow
 from aurora_lab.course.display.error_advice import describe_error
 from aurora_lab.course.display.outage_advice import Fault
 from aurora_lab.course.kernel.kernel_guard import find_cell_runner
-from aurora_lab.course.kernel.rerun.lesson_cells import LessonCell
-
-ONLY_LOOKS = re.compile(
-    r"(?:\s|#.*|choice *=.*|lab\.(?:check|hint|predict|map|progress|fact|console)\([^()]*\))*+"
-)
-"""Matches a cell that only has comments or calls such as `lab.hint`, and so doesn't count as an attempt."""
+from aurora_lab.course.kernel.rerun.lesson_cells import ONLY_LOOKS, LessonCell
 
 
 @dataclass(slots=True)

@@ -115,6 +115,7 @@ def _start_cell_runner(shell: Any) -> Any:
     from aurora_lab.course.kernel.rerun.runner import CellRunner  # noqa: PLC0415 - slow to import
     from aurora_lab.course.places import CourseError, find_places  # noqa: PLC0415
 
+    cells.folder = Path.cwd()  # Cells write their files there, even if the notebook has moved.
     lesson = Lesson(cells.lesson)
     with suppress(CourseError):  # `lab.check` says what is wrong with the checks.
         lesson = load_lesson(find_places().checks_path(cells.lesson))

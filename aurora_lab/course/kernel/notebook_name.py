@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import glob
 import json
 import os
 from collections.abc import Mapping
@@ -14,6 +15,8 @@ JUPYTER_VARIABLE = "JPY_SESSION_NAME"
 VS_CODE_CELL_PREFIX = "vscode-notebook-cell:"
 """VS Code sends a handle instead of the notebook's cell id, and the cell's metadata, which has the lab's id."""
 MAX_NOTEBOOK_BYTES = 20_000_000
+NEARBY_FOLDERS = ("*", "*/*", "..", "../*")
+"""Where a notebook may have been dragged."""
 
 
 def find_notebook_name(variables: Mapping[str, Any]) -> str:
@@ -53,7 +56,9 @@ def follow_rename(shell: Any) -> Path | None:
             return None
         # A rename updates a file's ctime. An older file with this cell is another copy of the lesson.
         folder = next(path.parent for path in possible_paths(name) if path.parent.is_dir())
-        changed = {path: path.stat().st_ctime_ns for path in folder.glob("*.ipynb") if path.is_file()}
+        moved = () if named else (f"{place}/{glob.escape(Path(name).name)}" for place in NEARBY_FOLDERS)
+        paths = (path for pattern in ("*.ipynb", *moved) for path in folder.glob(pattern))
+        changed = {path: path.stat().st_ctime_ns for path in paths if path.is_file()}
         newer = (path for path in changed if not named or changed[path] > named.stat().st_ctime_ns)
         for path in filter(has_cell, sorted(newer, key=changed.__getitem__, reverse=True)):
             if VS_CODE_VARIABLE in shell.user_ns:

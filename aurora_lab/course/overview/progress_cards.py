@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from itertools import pairwise
 
+from aurora_lab.common.wording import pluralize
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.learning_paths import LearningPath
 from aurora_lab.course.places import HOME_PAGE, Catalog, CatalogEntry
@@ -46,8 +47,10 @@ def lesson_card(lesson: CatalogEntry, catalog: Catalog, progress: ProgressLog) -
     rows = [
         ("Exercises", f"{format_marks(lesson, solved_at)}. {describe_unsolved([lesson], unsolved)}".strip())
     ]
-    if not lesson.upcoming(solved_at):
-        rows.append(("", describe_next_step(catalog, solved_at, progress.followed_path(catalog))))
+    path = progress.followed_path(catalog)
+    leads_back = (next_exercise(catalog, solved_at, path) or lesson.number) < lesson.number
+    if not lesson.upcoming(solved_at) and not (unsolved and leads_back):
+        rows.append(("", describe_next_step(catalog, solved_at, path)))
     return Card(
         Status.INFO if unsolved else Status.PASS,
         f"Lesson {lesson.number}, {lesson.title}: {'not finished yet' if unsolved else 'done'}",
@@ -66,11 +69,17 @@ def format_lesson_progress(
     """Describe how much of a lesson is done, and what is next in it. The end of a path is announced at once."""
     solved, total = count_required([lesson], solved_at)
     count = f"{solved} of {total} exercises solved."
-    if ahead := lesson.upcoming(solved_at):
-        return f"{count} Next is {lesson.quote_title(ahead[0])}."
     following = dict(pairwise(lesson.exercises)).get(passed, "")
+    ahead = lesson.upcoming(solved_at)
+    is_optional_alone = passed in lesson.optional_exercises and not solved
+    if is_optional_alone:
+        count = f"{pluralize(len(lesson.optional_exercises & solved_at.keys()), 'optional exercise')} solved."
+    if ahead:
+        return f"{count} Next is {lesson.quote_title(ahead[0])}."
     if {passed, following} <= lesson.optional_exercises and following not in solved_at:
         return f"{count} The next optional exercise is {lesson.quote_title(following)}."
+    if is_optional_alone:
+        return count
     if path and not next_exercise(catalog, solved_at, path):
         return f"{count} {describe_next_step(catalog, solved_at, path)}"
     return (

@@ -42,8 +42,9 @@ class CellRun:
     """The tables to which the lesson's background clients write."""
     period: list[str] = field(default_factory=list)
     """When it began and ended, in ISO 8601. It is empty until it has ended."""
-    only_reads: bool = False
-    """Whether the cell's code is read-only, so that any change during the run came from elsewhere."""
+    has_failed: bool = False
+    first_clock_scale: float = 0.0
+    """The clock's scale before the lesson began. Only its first run has it."""
     user_changes: Sequence[Sequence[str]] = ()
     """The changes of a cell that the learner added. The region takes them for work outside the lesson."""
 
@@ -61,10 +62,17 @@ def read_journal(home: Home, lesson: str) -> list[CellRun]:
     """Return the runs in order. The journal is a cache, so an unreadable one is empty."""
     try:
         runs = json.loads(journal_path(home, lesson).read_bytes())
-        # Commit ca812e08 wrote two more fields.
-        return [CellRun(**{name: run[name] for name in run.keys() - {"end", "files_before"}}) for run in runs]
+        # Earlier releases wrote other fields, too.
+        return [CellRun(**{name: run[name] for name in run.keys() & CellRun.__slots__}) for run in runs]
     except (OSError, ValueError, TypeError, AttributeError):
         return []
+
+
+def read_latest_journal(home: Home) -> list[CellRun]:
+    """Return the runs of the lesson in which a cell has run last."""
+    paths = journal_path(home, "").parent.glob("runs-[0-9][0-9].json")
+    latest = max(paths, key=lambda path: path.stat().st_mtime_ns, default=None)
+    return read_journal(home, latest.stem[-2:]) if latest else []
 
 
 def write_journal(home: Home, lesson: str, runs: list[CellRun]) -> None:

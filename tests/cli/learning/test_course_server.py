@@ -6,7 +6,9 @@ import pytest
 
 from aurora_lab.cli.learning import course_server
 from aurora_lab.course.facts import load_facts
+from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
+from aurora_lab.course.records.run_journal import CellRun, write_journal
 from support.fakes.jupyter_server import ExtensionServer
 from support.grader.counting_lesson import write_course
 
@@ -33,6 +35,15 @@ def test_only_a_lesson_in_progress_has_a_next_exercise(server, course, home, sol
     for exercise in solved:
         ProgressLog(home).record_pass(exercise)
     assert server.call("next-exercises") == (200, expected)
+
+
+def test_lesson_opens_at_the_last_answer_until_its_check_passes(server, course, home):
+    write_course(course.parent)
+    write_journal(home, "93", [CellRun("", "answer", "93.2", "", "", period=["2020", "2021"])])
+    assert server.call("next-exercises") == (200, {"93": "93.2"})
+    LessonRecord(home, "93").record_pass("93.2")
+    ProgressLog(home).record_pass("93.2")
+    assert server.call("next-exercises") == (200, {"93": "93.3"})
 
 
 def test_chosen_path_is_recorded(server, home):

@@ -56,6 +56,12 @@ def test_rows_leave_out_other_clusters_and_excuse_intended_faults(faults, tmp_pa
     ]
 
 
+@pytest.mark.parametrize(("lesson", "count"), [("02", 2), ("05", 1), ("", 2)])
+def test_rows_leave_out_an_outage_that_affects_only_another_lesson(faults, tmp_path, lesson, count) -> None:
+    faults += [{"kind": "az", "name": "us-west-2a", "lessons": ["02"]}, {"kind": "az", "name": "us-west-2b"}]
+    assert len(outage_rows(Home(tmp_path), lesson=lesson)) == count
+
+
 def test_waiting_is_pointless_once_four_nodes_of_the_cluster_are_down(faults, tmp_path) -> None:
     faults += [node("c2", "other"), node("a1"), node("a2"), node("b1")]
     assert describe_lost_read_quorum(Home(tmp_path), "shop") == ""

@@ -32,7 +32,7 @@ def test_card_says_how_to_delete_what_exists_unless_the_lab_undoes_it(
 def test_starting_over_is_offered_from_the_third_failure_without_undo(
     is_in_kernel: bool, command: str
 ) -> None:
-    editor = {"is_in_kernel": is_in_kernel, "has_cells_between": False}
+    editor = {"is_in_kernel": is_in_kernel}
     assert (
         retry_rows(can_undo=False, failures=2, **editor)
         == retry_rows(can_undo=True, failures=3, **editor)

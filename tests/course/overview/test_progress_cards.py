@@ -56,3 +56,17 @@ def test_card_of_all_lessons_ends_with_the_next_step(tmp_path: Path, solved: str
     card = progress_card(CATALOG, progress)
     assert [label for label, _ in card.rows] == ["05 One", "06 Two", ""]
     assert card.rows[-1][1].endswith(expected)
+
+
+def test_unfinished_lesson_does_not_lead_to_an_earlier_one(tmp_path: Path) -> None:
+    progress = ProgressLog(Home(tmp_path))
+    for exercise in ("02.1", "05.4", "05.10"):
+        progress.record_pass(exercise)
+    catalog = [CatalogEntry("02", "Left", 30, ("02.1", "02.2"), Path()), LESSON]
+    assert lesson_card(LESSON, catalog, progress).rows == (
+        ("Exercises", "●○● 2 of 3. “Fail over” is still unsolved."),
+    )
+
+
+def test_optional_exercise_that_is_done_alone_is_counted() -> None:
+    assert format_lesson_progress(LESSON, {"05.2": ""}, passed="05.2") == "1 optional exercise solved."

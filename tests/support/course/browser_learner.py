@@ -29,7 +29,7 @@ class BrowserLearner:
         ]
         self._ids = [cell.id for cell in notebooks.read(places.notebook_path(lesson)).cells]
         self._runs = 0
-        self._ran_by_itself: SourceCell | None = None
+        self._ran_by_themselves: list[SourceCell] = []
         page.set_viewport_size(TALL_WINDOW)
         expect(page.locator(".jp-Notebook .jp-Cell")).to_have_count(len(self._ids), timeout=CELL_TIMEOUT_MS)
 
@@ -47,9 +47,9 @@ class BrowserLearner:
         return self.page.locator(".jp-Notebook .jp-Cell").nth(self._ids.index(cell.id))
 
     def run(self, cell: SourceCell, source: str | None = None) -> str:
-        """Run a cell, and return its output. A check that has just run by itself isn't run again."""
-        if cell is self._ran_by_itself:
-            self._ran_by_itself = None
+        """Run a cell, and return its output. One that has just run by itself isn't run again."""
+        if cell in self._ran_by_themselves:
+            self._ran_by_themselves.remove(cell)
             return self.read_output(cell)
         run_cell(self.page, self.locate(cell), source)
         return self.wait_for_run(cell)
@@ -58,20 +58,36 @@ class BrowserLearner:
         return "\n".join(self.locate(cell).locator(".jp-OutputArea-output").all_inner_texts())
 
     def wait_for_run(self, cell: SourceCell) -> str:
+        output = self._wait_for_prompt(cell)
+        following = [] if "This cell wasn't run." in output else self._list_cells_up_to_check(cell)
+        if len(following) > 1:  # After an error, only the check runs.
+            expect(self.locate(following[-1]).locator(".jp-InputPrompt")).not_to_contain_text(
+                "*", timeout=CELL_TIMEOUT_MS
+            )
+            if self.locate(following[0]).locator(".jp-InputPrompt").text_content() != f"[{self._runs + 1}]:":
+                following = following[-1:]
+        for other in following:
+            self._wait_for_prompt(other)
+        self._ran_by_themselves = following
+        return output
+
+    def _wait_for_prompt(self, cell: SourceCell) -> str:
         self._runs, started_at = self._runs + 1, time.monotonic()
         expect(self.locate(cell).locator(".jp-InputPrompt")).to_have_text(
             f"[{self._runs}]:", timeout=CELL_TIMEOUT_MS
         )
         output = self.read_output(cell)
         print(f"--- {cell.id}, {time.monotonic() - started_at:.1f} s\n{output}")
-        following = next(
-            (other for other in self._cells[self._cells.index(cell) + 1 :] if other.kind == "code"), None
-        )
-        self._ran_by_itself = None
-        if following and following.role == "check" and "This cell wasn't run." not in output:
-            self.wait_for_run(following)
-            self._ran_by_itself = following
         return output
+
+    def _list_cells_up_to_check(self, cell: SourceCell) -> list[SourceCell]:
+        below = self._cells[self._cells.index(cell) + 1 :]
+        end = next((index for index, other in enumerate(below) if other.role == "check"), None)
+        if end is None or cell.role == "check":
+            return []
+        code = [other for other in below[:end] if other.kind == "code"]
+        follows_at_once = code == below[: len(code)] and all(other.role == "given" for other in code)
+        return [*code, below[end]] if follows_at_once else []
 
     def predict(self, cell: SourceCell) -> None:
         """Click the first option."""

@@ -15,7 +15,8 @@ FOLLOW_UP_SECONDS = 1.0
 
 class Action(Enum):
     RUN_IN_PLACE = auto()
-    """Only the cell's own variables are undone."""
+    """Nothing is undone."""
+    UNDO_VARIABLES = auto()
     ROLL_BACK = auto()
     ASK = auto()
     """The cell doesn't run, and ends with an error. Running it again confirms."""
@@ -29,13 +30,11 @@ class Rerun:
     """A cell that is about to run after it or a later cell has run. `undone_*` describes those earlier runs."""
 
     is_answer: bool = True
-    only_computes: bool = False
     had_effects: bool = True
-    """Whether its own last run changed the region, files or connections."""
+    """False if its own last run was seen to change neither the region, nor files, nor connections."""
     undone_had_effects: bool = True
-    undone_only_read: bool = False
     has_later_work: bool = False
-    """Whether later exercises' answers are among the undone runs with effects."""
+    """Whether the undone runs include an answer that the learner isn't correcting."""
     is_first_cell: bool = False
     is_run_all: bool = False
     is_confirmed: bool = False
@@ -44,8 +43,7 @@ class Rerun:
 
 def may_need_rollback(rerun: Rerun) -> bool:
     """Return False if the cell can run in place, whatever has happened in the region."""
-    depends_on_region = not rerun.only_computes and (rerun.is_answer or rerun.is_run_all)
-    return rerun.had_effects or (depends_on_region and not rerun.undone_only_read)
+    return rerun.had_effects or rerun.is_answer or rerun.is_run_all
 
 
 def can_roll_back(preview: Preview) -> bool:
@@ -53,8 +51,10 @@ def can_roll_back(preview: Preview) -> bool:
 
 
 def decide(rerun: Rerun, preview: Preview) -> Action:
-    if not may_need_rollback(rerun) or not _has_something_to_undo(rerun, preview):
+    if not may_need_rollback(rerun):
         return Action.RUN_IN_PLACE
+    if not _has_something_to_undo(rerun, preview):
+        return Action.UNDO_VARIABLES
     if rerun.is_confirmed or not _needs_consent(rerun, preview):
         return Action.ROLL_BACK if can_roll_back(preview) else Action.RUN_WITHOUT_UNDO
     return Action.SKIP if rerun.is_first_cell and preview.has_databases else Action.ASK

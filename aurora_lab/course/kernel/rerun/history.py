@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -13,17 +13,17 @@ from IPython.utils.capture import capture_output
 from aurora_lab.common.changes import Preview, Verb
 from aurora_lab.common.home import Home
 from aurora_lab.common.type_aliases import LineWriter
-from aurora_lab.course.kernel.definitions import cell_definitions, execute_definitions
+from aurora_lab.course.kernel.definitions import Namespace, cell_definitions, execute_definitions
 from aurora_lab.course.kernel.rerun import kernel_state, lesson_files
 from aurora_lab.course.kernel.rerun.kernel_state import KernelState
 from aurora_lab.course.kernel.rerun.lesson_cells import LessonCell, LessonCells
 from aurora_lab.course.kernel.rerun.lesson_files import Contents
-from aurora_lab.course.kernel.rerun.read_only import only_reads
 from aurora_lab.course.kernel.rerun.savepoint_client import SavepointClient
 from aurora_lab.course.records.run_journal import (
     CellRun,
     list_changes_of_added_cells,
     read_journal,
+    read_latest_journal,
     write_journal,
 )
 from aurora_lab.emulator.client import client
@@ -43,12 +43,6 @@ class ActiveRun:
     is_in_place: bool
     """Whether the cell runs without a rollback, although it or a later cell has already run."""
     began: str = field(default_factory=iso_timestamp)
-    final_reads_began: str = ""
-
-
-def is_split_above(runs: Sequence[CellRun], index: int) -> bool:
-    """Return whether this run and the one before it were one cell, so that no savepoint lies between them."""
-    return index > 0 and runs[index - 1].start == runs[index].start and runs[index - 1].changes_region
 
 
 class History:
@@ -61,12 +55,7 @@ class History:
         self._savepoints = SavepointClient(home, cells.lesson, show_progress)
         self._undo_logs: dict[str, KernelState] = {}
         """By cell id, for the runs whose variables this kernel has."""
-        self.undone_names: set[str] = set()
         self.active: ActiveRun | None = None
-        self._corrected: tuple[str, str, KernelState, str] | None = None
-        """The id and the source of the cell whose correction is running, the variables before it, and its start."""
-        self._read_periods: dict[str, tuple[str, str]] = {}
-        """By cell id, when the statements ran that a correction replaces."""
 
     def read(self) -> list[CellRun]:
         """Return the journal for the notebook's present cells. After a split, the parts share their run's savepoint."""
@@ -103,7 +92,8 @@ class History:
                 if runs[index].role == "answer":
                     break
                 target = index if runs[index].opens_sessions else target
-        while is_split_above(runs, target):
+        # No savepoint lies between the parts of a split cell.
+        while target and runs[target - 1].start == runs[target].start and runs[target - 1].changes_region:
             target -= 1
         if target != first:
             preview = self._savepoints.preview([run.start for run in runs[target:]])._replace(
@@ -134,8 +124,7 @@ class History:
         undo_log = self._undo_logs.get(runs[target].cell_id) or KernelState({}, {}, {})
         for run in reversed(runs[target:]):
             lesson_files.restore_files(self._cells.folder, run.files)
-            self.undo_variables(run.cell_id)
-            self._undo_logs.pop(run.cell_id, None)
+        self.undo_variables(runs[target:])
         if restart:
             with capture_output():
                 undo_log.reconnect(namespace)
@@ -150,17 +139,29 @@ class History:
             start = ""
         return kept, start
 
-    def supersede(self, runs: Sequence[CellRun], cell: LessonCell) -> None:
-        """Drop the cell's last run from the connection log. A cell that only connects gets no rollback to do this."""
-        self._savepoints.set_workload_tables(runs)
+    def supersede(self, runs: Sequence[CellRun]) -> None:
+        """Drop these runs from the connection log. A cell that only connects gets no rollback to do this."""
         for run in runs:
-            if run.cell_id == cell.id and run.period:
+            if run.period:
                 self._savepoints.supersede(*run.period)
 
-    def undo_variables(self, cell_id: str) -> None:
-        if (undo_log := self._undo_logs.get(cell_id)) is not None:
-            undo_log.restore(self._shell.user_ns)
-            self.undone_names |= undo_log.variables.keys()
+    def undo_variables(self, runs: Sequence[CellRun]) -> None:
+        for run in reversed(runs):
+            if (undo_log := self._undo_logs.pop(run.cell_id, None)) is not None:
+                undo_log.restore(self._shell.user_ns)
+
+    def list_unchanged_variables(self, cell_id: str) -> Namespace:
+        """Return the variables that the cell's last run didn't set."""
+        changed = self._undo_logs[cell_id].variables
+        return {name: value for name, value in self._shell.user_ns.items() if name not in changed}
+
+    def take_over_clock(self, runs: Sequence[CellRun]) -> None:
+        """Set the clock back if another lesson has run since this one, and has left it at its own speed."""
+        other = read_latest_journal(self._home)
+        if other and other[0].exercise[:2] != self._cells.lesson:
+            scale = runs[-1].clock_scale if runs else other[0].first_clock_scale
+            if scale and scale != other[-1].clock_scale == client.fetch_clock_scale(self._home):
+                client.call_lab_api(self._home, "scale", {"scale": scale})
 
     def resume(self, runs: Sequence[CellRun]) -> None:
         """Restore the definitions and values of the runs that an earlier kernel made."""
@@ -194,14 +195,12 @@ class History:
         """Start a run after `runs`. Return the problem that keeps it from being undone later, if any."""
         namespace = self._shell.user_ns
         run = CellRun(cell.id, cell.role, cell.exercise, source, start)
-        run.only_reads = only_reads(self._shell.transform_cell(source), namespace)
-        run.changes_region = not run.only_reads
+        if not runs:
+            run.first_clock_scale = client.fetch_clock_scale(self._home)
         self._savepoints.set_workload_tables([*runs, run])
         problem = ""
         if not start:
-            run.start, problem = self._savepoints.begin(
-                [earlier.start for earlier in runs], only_reads=run.only_reads
-            )
+            run.start, problem = self._savepoints.begin([earlier.start for earlier in runs])
         if not is_in_place:
             write_journal(self._home, self._cells.lesson, [*runs, run])
         self.active = ActiveRun(
@@ -209,38 +208,35 @@ class History:
             run,
             KernelState.capture(namespace),
             lesson_files.read_files(self._cells.folder, self._cells.written_folders()),
-            self._open_sessions(),
+            self.open_sessions(),
             kernel_state.find_open_connections(namespace),
             is_in_place,
         )
         return problem
 
-    def begin_final_reads(self) -> None:
-        if self.active is not None:
-            self.active.final_reads_began = iso_timestamp()
-
-    def finish(self) -> list[CellRun]:
+    def finish(self, *, has_failed: bool = False) -> list[CellRun]:
         """Record what the active run has changed, and return the journal."""
         active, self.active = self.active, None
         assert active is not None, "a run has begun"
         run = active.run
-        ended = iso_timestamp()
-        run.period = [active.began, ended]
-        self._read_periods[run.cell_id] = (active.final_reads_began or ended, ended)
+        run.period = [active.began, iso_timestamp()]
+        run.has_failed = has_failed
         namespace = self._shell.user_ns
         state = KernelState.capture(namespace)
-        undo_log = self._undo_logs[run.cell_id] = active.state.undo_log(state)
+        undo_log = active.state.undo_log(state)
+        if active.is_in_place and (earlier := self._undo_logs.get(run.cell_id)):
+            undo_log.variables |= earlier.variables
+        self._undo_logs[run.cell_id] = undo_log
         run.values = undo_log.assigned_values(namespace)
         run.environment = {name: os.environ[name] for name in undo_log.environment if name in os.environ}
         files = lesson_files.read_files(self._cells.folder, self._cells.written_folders())
         run.files = lesson_files.compare_files(active.files, files)
-        if not run.only_reads:
-            # Background clients open and close sessions by themselves.
-            sessions = active.sessions if state.clients else self._open_sessions()
-            run.opens_sessions = len(sessions) > len(active.sessions)
-            # A driver doesn't know that the server has ended a session until it uses the connection.
-            has_lost_session = not active.sessions <= sessions
-            run.closes_sessions = has_lost_session or not all(map(kernel_state.is_open, active.connections))
+        # Background clients open and close sessions by themselves.
+        sessions = active.sessions if state.clients else self.open_sessions()
+        run.opens_sessions = len(sessions) > len(active.sessions)
+        # A driver doesn't know that the server has ended a session until it uses the connection.
+        has_lost_session = not active.sessions <= sessions
+        run.closes_sessions = has_lost_session or not all(map(kernel_state.is_open, active.connections))
         run.clock_scale = client.fetch_clock_scale(self._home)
         scenarios = kernel_state.find_scenarios(namespace)
         run.workload_tables = sorted({table for scenario in scenarios for table in scenario._workload_tables})
@@ -250,45 +246,29 @@ class History:
         )
         if run.role == "given" and run.workload_tables and has_same_clients:
             changes = tuple(change for change in changes if change.verb is not Verb.WRITTEN)
-        run.changes_region &= bool(changes or run.files or run.opens_sessions or run.closes_sessions)
+        run.changes_region = bool(changes or run.files or run.opens_sessions or run.closes_sessions)
         if active.cell.is_added and run.changes_region:
             run.user_changes = self._savepoints.preview([run.start]).losses
         runs = self.read()
         first = self.find_first_undone(runs, active.cell)
         before, after = (runs, []) if first is None else (runs[:first], runs[first:])
-        if active.is_in_place and not run.changes_region and after:
-            run.start = after[0].start
-            after = [other for other in after if other.cell_id != run.cell_id]
-        else:
-            after = []  # Their savepoints lack this run's changes.
-        write_journal(self._home, self._cells.lesson, runs := [*before, run, *after])
+        later = [other for other in after if other.cell_id != run.cell_id]
+        if active.is_in_place and after:
+            if (
+                run.changes_region
+            ):  # Unlike its last run. To an undo, these changes come after the later cells.
+                later.append(replace(run, cell_id=after[-1].cell_id, role="given", source="", values={}))
+            run = replace(run, start=after[0].start, first_clock_scale=after[0].first_clock_scale)
+        write_journal(self._home, self._cells.lesson, runs := [*before, run, *later])
         return runs
 
-    def begin_correction(self, cell_id: str, source: str, stale_names: Collection[str]) -> None:
-        """Start to run a part of a cell again. It will count as a part of the cell's last run."""
-        # A grader runs only the corrected cell, so a check mustn't see the connections of the replaced reads.
-        if period := self._read_periods.get(cell_id):
-            self._savepoints.supersede(*period)
-        self._corrected = (cell_id, source, KernelState.capture(self._shell.user_ns), iso_timestamp())
-        for name in stale_names:
-            self._shell.user_ns.pop(name, None)
+    def record_correction(self, source: str) -> None:
+        """Count the assignments that have just run as a part of the last run."""
+        *runs, last = self.read()
+        values = self._undo_logs[last.cell_id].assigned_values(self._shell.user_ns)
+        last = replace(last, source=source, values=values, period=[last.period[0], iso_timestamp()])
+        write_journal(self._home, self._cells.lesson, [*runs, last])
 
-    def finish_correction(self) -> None:
-        assert self._corrected is not None, "a correction has begun"
-        cell_id, source, before, began = self._corrected
-        self._corrected = None
-        self._read_periods[cell_id] = (began, iso_timestamp())
-        namespace = self._shell.user_ns
-        undo_log = self._undo_logs[cell_id]
-        undo_log.variables = before.undo_log(KernelState.capture(namespace)).variables | undo_log.variables
-        runs = self.read()
-        for run in runs:
-            if run.cell_id == cell_id:
-                run.source = source
-                run.values = undo_log.assigned_values(namespace)
-                run.period = [*run.period[:1], iso_timestamp()] if run.period else run.period
-        write_journal(self._home, self._cells.lesson, runs)
-
-    def _open_sessions(self) -> set[int]:
+    def open_sessions(self) -> set[int]:
         info = self._home.info()
         return kernel_state.open_sessions({info.port, MYSQL_PORT} if info else ())

@@ -7,22 +7,29 @@ import re
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from datetime import UTC, datetime
 from difflib import SequenceMatcher
 from pathlib import Path
 
 from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.formats import notebooks
-from aurora_lab.course.formats.cell_matching import detect_lesson
+from aurora_lab.course.formats.cell_matching import detect_lesson, normalize_source
 from aurora_lab.course.formats.cell_roles import ANSWER, code_lines, place_cells
 from aurora_lab.course.formats.editions import find_original
 from aurora_lab.course.formats.lesson_source import GIVEN
 from aurora_lab.course.formats.notebooks import Notebook
 from aurora_lab.course.kernel.notebook_name import VS_CODE_CELL_PREFIX
 from aurora_lab.course.records.run_journal import CellRun
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 
 SINGLE_EXERCISE_TITLE = "alone"
 """The id of the first cell in a notebook that a command such as `aurora-lab 08.4` writes."""
 WRITTEN_FOLDER = re.compile(r"^%%writefile ([\w-]+)/", re.MULTILINE)
+SECTION_HEADING = re.compile(r"^## (.*)", re.MULTILINE)
+ONLY_LOOKS = re.compile(
+    r"(?:\s|#.*|choice *=.*|lab\.(?:check|hint|predict|map|progress|fact|console)\([^()]*\))*+"
+)
+"""Matches a cell that only has comments or calls such as `lab.hint`, and so doesn't count as an attempt."""
 MIN_SIMILARITY = 0.7
 """How much a cell without a mark must resemble a saved one to be taken for it."""
 
@@ -41,6 +48,12 @@ class LessonCell:
     lesson_ids: tuple[str, ...] = ()
     """The ids of the lesson's cells that it stands for."""
     is_saved: bool = True
+    section: str = ""
+    """The last heading of level 2 above it."""
+
+    @property
+    def only_looks(self) -> bool:
+        return bool(ONLY_LOOKS.fullmatch(self.source))
 
 
 class LessonCells:
@@ -94,7 +107,10 @@ class LessonCells:
         return next(iter(successors), None)
 
     def list_parts(self, cell: LessonCell, run: CellRun, runs: Sequence[CellRun]) -> list[LessonCell]:
-        """Return the cells into which a cell has been split since its run, or only that cell."""
+        """Return the cells into which a cell has been split since its run, or only that cell.
+
+        A split copies the cell's mark, so its parts stand for the same cell of the lesson.
+        """
         lost = code_lines(run.source) - code_lines(cell.source)
         have_run = {other.cell_id for other in runs}
         return [
@@ -102,11 +118,17 @@ class LessonCells:
             for other in self.cells.values()
             if other is cell
             or (
-                other.exercise == cell.exercise
+                (other.exercise, other.lesson_ids) == (cell.exercise, cell.lesson_ids)
                 and other.id not in have_run
                 and lost & code_lines(other.source)
             )
         ]
+
+    def is_edited_since(self, run: CellRun) -> bool:
+        """Return whether the file has been saved with other code than that of a finished run."""
+        return self._saved_at > run.period[-1] and (
+            normalize_source(self.cells[run.cell_id].source) != normalize_source(run.source)
+        )
 
     def written_folders(self) -> list[str]:
         """Return the folders into which the given cells write files, such as a Terraform configuration."""
@@ -163,12 +185,19 @@ class LessonCells:
         self._notebook = notebook
         self._original = original
         self._version = version
+        self._saved_at = iso_timestamp(datetime.fromtimestamp(version[1] / 1e9, UTC))
         self._saved_sources = {cell.id: cell.source for cell in notebook.cells}
         self._seen_since_save.clear()
         self.is_single_exercise = any(cell.id == SINGLE_EXERCISE_TITLE for cell in notebook.cells)
         self._place()
 
     def _place(self) -> None:
+        sections = {}
+        section = ""
+        for saved in self._notebook.cells:
+            if saved.cell_type == "markdown":
+                section = [section, *SECTION_HEADING.findall(saved.source)][-1]
+            sections[saved.id] = section
         cells: dict[str, LessonCell] = {}
         for item in place_cells(self._notebook, self._original):
             if item.cell is not None and item.role in (GIVEN, ANSWER):
@@ -182,6 +211,7 @@ class LessonCells:
                     is_added=not ids,
                     lesson_ids=ids,
                     is_saved=item.cell.id in self._saved_sources,
+                    section=sections[item.cell.id],
                 )
                 cells.setdefault(cell.id, cell)
         self.cells = cells

@@ -14,11 +14,9 @@ from aurora_lab.course.kernel.resource_phrases import in_region, name_by_kind
 MAX_LISTED = 5
 MAX_LISTED_LOSSES = 20
 NO_COPY = "The lab has no copy of the lesson from before this cell."
+GO_BACK = "Go back and run this cell"
 COPIED = "The lab has copied the lesson's databases, so that it can undo this cell."
-CORRECTED = (
-    "You didn't edit the steps that change the databases, so the lab didn't repeat them. To repeat them, run the "
-    "cell again without an edit."
-)
+CORRECTED = "You changed only values that the other lines don't use, so the lab didn't repeat those lines."
 COPY_PROBLEMS = {
     "no-room": "A copy of the lesson's databases would take more than 4 GB, or leave less than 1 GB of the disk free.",
     "still-changing": "The lesson's databases were still changing.",
@@ -28,13 +26,12 @@ _UNDOING = {
     ("bring back", "brought back"): (Verb.DELETED,),
     ("rename", "renamed"): (Verb.RENAMED,),
     ("revert the changes to", "reverted the changes to"): (
-        Verb.WRITTEN,
         Verb.CHANGED,
         Verb.STORAGE_FAULT,
         Verb.SETTING,
     ),
 }
-_NOT_NAMED_BY_KIND = (Verb.SETTING, Verb.RENAMED, Verb.WRITTEN)
+_NOT_NAMED_BY_KIND = (Verb.SETTING, Verb.RENAMED)
 _SETTINGS = {
     "clock": "the lab clock",
     "replica-lag": "the replica lag",
@@ -52,7 +49,7 @@ _LOSSES = {
 _WRITTEN = {
     "rows": "new or changed rows of `{other_name}` in {it}",
     "data": "what was written to {it}",
-    UNREADABLE: "anything that you wrote to {it} (it is down, so the lab can't check)",
+    UNREADABLE: "anything that you wrote to {it} (the lab can't check)",
 }
 _REASONS = {
     Verb.USED_BY: "{other} uses {it}",
@@ -65,38 +62,26 @@ _REASONS = {
 }
 
 
-def undone_card(
-    preview: Preview, *, has_later_runs: bool, was_split: bool = False, had_load: bool = False
-) -> Card:
-    undone = "this cell and the ones below it" if has_later_runs else "this cell's last run"
-    effects = _list_undoing(preview.changes, past=True)
-    sentences = [f"The lab undid {undone}.", f"It {effects}." if effects else ""]
-    if had_load:
-        sentences.append("The connections and the instances are back to how they were before.")
-    operations = [
-        item.other_noun for item in preview.changes if item.verb is Verb.CHANGED and item.other_noun
-    ]
+def undone_card(preview: Preview, later: Sequence[str], *, has_later_runs: bool, repeats_above: bool) -> Card:
+    """Return one line, with the details folded."""
+    line = f"The lab undid {'the runs from this cell on' if has_later_runs else 'the last run'}"
+    line += f", including {join_names(later)}." if later else "."
+    operations = [item.other_noun for item in preview.changes if item.verb is Verb.CHANGED]
     operations += ["a deletion" for item in preview.changes if item.verb is Verb.DELETED]
-    if operations:
-        sentences.append(f"On AWS, you can't undo {operations[0]}.")
-    if was_split:
-        sentences.append(
-            "That run included the code that is now in the cell above, so the lab has run that again."
-        )
-    if has_later_runs:
-        sentences.append("Run the cells below again.")
-    rows = [("", " ".join(filter(None, sentences)))]
+    if operation := next(filter(None, operations), ""):
+        line += f" On AWS, you can't undo {operation}."
+    effects = _list_undoing(preview.changes, past=True)
+    sentences = [
+        effects and f"It {effects}.",
+        f"The lesson's {'data and ' if preview.changes else ''}variables are as they were before this cell.",
+        repeats_above and "To get there, it ran the code above this cell again.",
+        later and "What you have solved stays solved. To do a later exercise, first run the cells above it.",
+    ]
+    rows = [("", line), ("", " ".join(map(str, filter(None, sentences))))]
     if preview.losses:
         rows.append(("Also undone", f"{_capitalize(list_losses(preview.losses))}."))
     rows += [("Kept", explain_kept(item)) for item in preview.kept]
-    return Card(Status.INFO, "", tuple(rows))
-
-
-def undone_variable_card(name: str) -> Card:
-    return notice(
-        f"`{name}` is gone, because the lab undid the run that set it. An answer has to work from scratch, so set "
-        f"`{name}` again before you use it."
-    )
+    return Card(Status.INFO, "", collapsed_rows=tuple(rows))
 
 
 def question_card(cell: LessonCell, later: Sequence[str], preview: Preview, *, is_skipped: bool) -> Card:
@@ -109,21 +94,30 @@ def question_card(cell: LessonCell, later: Sequence[str], preview: Preview, *, i
         return Card(
             Status.INFO, f"The lab can't go back to {_place(cell)}.", rows, rerun_button="Run it anyway"
         )
-    effects = _list_undoing(preview.changes, past=False) or "restore the lesson's connections and files"
-    again = f" You would have to run {join_names(later)} again." if later else ""
-    rows_list = [("That would", f"{effects}.{again} Your answers and your progress are kept.")]
+    undone = f"undo the runs from there on{f', including {join_names(later)}' if later else ''}."
+    if effects := _list_undoing(preview.changes, past=False):
+        undone += f" It would {effects}."
+    rows_list = [("That would", f"{undone} Your answers and your progress are kept.")]
     if preview.losses:
         rows_list.append(
             ("You would lose", f"{list_losses(preview.losses)}. That was done outside the lesson's cells.")
         )
-    rows_list.append(("To go back", "Run this cell again."))
-    rows_list.append(
-        ("To go on", f"Continue after {later[-1]}." if later else "Continue with the next cell.")
-    )
+    go_on = f"after {later[-1]}" if later else "with the next cell"
+    rows_list.append(("", f"To go back, run this cell again. Otherwise, continue {go_on}."))
     title = f"Go back to {_place(cell)}?"
     if is_skipped:
         title = "This cell has already run, so the lab only restored its variables. Start the lesson over?"
-    return Card(Status.INFO, title, tuple(rows_list), rerun_button="Go back and run this cell")
+    return Card(Status.INFO, title, tuple(rows_list), rerun_button=GO_BACK)
+
+
+def overtaken_card(title: str, question: Card) -> Card:
+    """Turn the question whether to go back to an answer into the card of its check."""
+    reason = "Later cells have already run, so this check can't judge your answer now."
+    rows = [row for row in question.rows if row[0] not in ("", "To run it anyway")]
+    if question.rerun_button != GO_BACK:
+        return Card(Status.INFO, title, (("", reason), *rows))
+    advice = ("", f"{reason} Run your answer cell again to go back.")
+    return Card(Status.INFO, title, (advice, *rows), rerun_button="Go back and run my answer")
 
 
 def not_undone_card(cell: LessonCell, reason: str) -> Card:
@@ -155,6 +149,7 @@ def _place(cell: LessonCell) -> str:
 
 
 def _list_undoing(changes: Sequence[Change], *, past: bool) -> str:
+    """Leave out writes: servers also write by themselves, so they prove nothing about the cells."""
     # A cluster changes whenever its instances do.
     if any(item.noun == "instance" and item.verb in (Verb.CREATED, Verb.DELETED) for item in changes):
         changes = [item for item in changes if (item.noun, item.verb) != ("cluster", Verb.CHANGED)]
@@ -162,9 +157,6 @@ def _list_undoing(changes: Sequence[Change], *, past: bool) -> str:
     for forms, verbs in _UNDOING.items():
         group = [item for item in changes if item.verb in verbs]
         objects = name_by_kind([item for item in group if item.verb not in _NOT_NAMED_BY_KIND])
-        if any(item.verb is Verb.WRITTEN for item in group):
-            # Servers also write by themselves, so a database that has changed needn't be one that a cell has used.
-            objects.append("the lesson's data")
         for item in group:
             if item.verb is Verb.SETTING:
                 objects.append(_SETTINGS[item.noun].format(name=item.name))

@@ -3,12 +3,73 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass
 
 from aurora_lab.common.home import Home
+from aurora_lab.course.formats.answer_insertion import BLOCK
+from aurora_lab.course.formats.cell_roles import code_lines
+from aurora_lab.course.formats.lesson_source import is_optional_heading
 from aurora_lab.course.kernel.rerun.lesson_cells import LessonCells
 from aurora_lab.course.records.lesson_record import LessonRecord
-from aurora_lab.course.records.run_journal import CellRun, journal_path
+from aurora_lab.course.records.run_journal import REPLAY_ROLE, CellRun, journal_path
+
+
+@dataclass(frozen=True, slots=True)
+class Standing:
+    """How the journal differs from a run from the top to an exercise's check."""
+
+    answered_at: str = ""
+    """When the answer's last run ended, if it has one."""
+    is_edited: bool = False
+    """Whether the saved answer is no longer the one that ran."""
+    is_unfinished: bool = False
+    """Whether a given cell between the answer and the check has yet to run."""
+    is_overtaken: bool = False
+    """Whether a later cell has changed the region, or one of the check's variables."""
+    has_gap: bool = False
+    """Whether a cell above the answer hasn't run, or an earlier answer has failed its check."""
+
+
+def find_standing(
+    home: Home, cells: LessonCells, runs: Sequence[CellRun], exercise: str, variables: Collection[str]
+) -> Standing:
+    own = [cell for cell in cells.cells.values() if cell.exercise == exercise]
+    answers = [cell for cell in own if cell.role == "answer"]
+    real = [run for run in runs if run.role != REPLAY_ROLE]
+    if not answers or not all(run.period for run in real[-1:]):  # The check is in a cell that is running.
+        return Standing()
+    ran = {run.cell_id: cells.cells[run.cell_id] for run in real}
+    answered = [run for run in real if ran[run.cell_id] in answers and run.role == "answer" and run.period]
+    with_work = (cell for cell in cells.cells.values() if code_lines(cell.source) and not cell.only_looks)
+    missing = [cell for cell in with_work if cell.id not in ran and not cell.is_added]
+    # A replay has run the cells above the first one that the learner ran.
+    start = 0 if real == runs else min((cell.index for cell in ran.values()), default=answers[0].index)
+    begun = {cell.section for cell in (*ran.values(), *answers)}
+    entries = LessonRecord(home, cells.lesson).entries()
+    earlier = [
+        entries.get(cell.exercise, {}) for cell in ran.values() if cell.role == "answer" and cell not in own
+    ]
+    return Standing(
+        answered_at=answered[-1].period[1] if answered else "",
+        # The console's calls get into a cell after they have been made.
+        is_edited=any(
+            cells.is_edited_since(run) and not BLOCK.search(ran[run.cell_id].source) for run in answered
+        ),
+        is_unfinished=bool(answered)
+        and not any(run.has_failed for run in real if ran[run.cell_id].index >= answers[0].index)
+        and any(cell in own and cell.index > ran[answered[-1].cell_id].index for cell in missing),
+        is_overtaken=any(
+            ran[run.cell_id].index > own[-1].index and (run.changes_region or run.values.keys() & variables)
+            for run in real
+        ),
+        has_gap=any(entry.get("last", {}).get("at", "") > entry.get("last_passed", "") for entry in earlier)
+        or any(
+            start <= cell.index < answers[0].index
+            and (cell.section in begun or not is_optional_heading(cell.section))
+            for cell in missing
+        ),
+    )
 
 
 def list_exercises_ahead(home: Home, cells: LessonCells, runs: Sequence[CellRun]) -> list[str]:

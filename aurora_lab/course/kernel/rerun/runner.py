@@ -9,7 +9,7 @@ from __future__ import annotations
 import ast
 import os
 import time
-from collections.abc import Sequence
+from collections.abc import Collection, Iterable, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, replace
 from datetime import datetime
@@ -18,18 +18,17 @@ from typing import Any
 import psutil
 from IPython.core.error import InputRejected
 
-from aurora_lab.common.changes import Holding, Preview, Verb
+from aurora_lab.common.changes import Holding, Preview
 from aurora_lab.common.home import Home
 from aurora_lab.course.display.cards import Card, Status, notice
 from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.kernel.console_calls import forget_calls_since
-from aurora_lab.course.kernel.definitions import only_computes
 from aurora_lab.course.kernel.kernel_connection import connect_to_region
 from aurora_lab.course.kernel.lesson_names import LessonNames, adopted_card, leftovers_card, taken_card
 from aurora_lab.course.kernel.notebook_name import follow_rename
 from aurora_lab.course.kernel.request_author import attributed_to, install_request_hook
 from aurora_lab.course.kernel.rerun import kernel_state, messages
-from aurora_lab.course.kernel.rerun.correction import Correction, insert_before_final_reads, plan_correction
+from aurora_lab.course.kernel.rerun.correction import plan_correction
 from aurora_lab.course.kernel.rerun.decision import (
     Action,
     Rerun,
@@ -38,12 +37,16 @@ from aurora_lab.course.kernel.rerun.decision import (
     is_sent_by_editor,
     may_need_rollback,
 )
-from aurora_lab.course.kernel.rerun.history import History, is_split_above
+from aurora_lab.course.kernel.rerun.history import History
 from aurora_lab.course.kernel.rerun.lesson_cells import LessonCell, LessonCells
-from aurora_lab.course.kernel.rerun.position import list_adoptable, list_exercises_ahead
+from aurora_lab.course.kernel.rerun.position import (
+    Standing,
+    find_standing,
+    list_adoptable,
+    list_exercises_ahead,
+)
 from aurora_lab.course.kernel.rerun.process_ids import replace_process_ids
-from aurora_lab.course.kernel.rerun.read_only import only_reads
-from aurora_lab.course.records.run_journal import CellRun
+from aurora_lab.course.records.run_journal import REPLAY_ROLE, CellRun
 from aurora_lab.emulator.client.client import RegionError
 
 DATABASE_NOUNS = ("cluster", "instance", "DSQL cluster")
@@ -109,14 +112,14 @@ class CellRunner:
         """The cell that is running or has just run, unless the lab can't undo it."""
         self._history = History(shell, home, cells, self._show_progress)
         self._names = LessonNames(home, lesson)
-        self._asked_names = lesson.asked_names
+        self._lesson = lesson
         self._attribution = ExitStack()
         self._run_all = RunAllDetector()
         self._question: Question | None = None
         self._refusal: Refusal | None = None
         self._completed_cell = ""
-        """The id of the lesson's last cell that did more than read, if it ran to its end."""
-        self._correction: Correction | None = None
+        """The id of the lesson's last cell that this kernel ran, if it ran to its end."""
+        self._correction: list[ast.stmt] | None = None
         self._status_display = ""
         """The id of the current cell's output that shows progress, and then the outcome."""
         self._shown_warnings: set[str] = set()
@@ -124,8 +127,6 @@ class CellRunner:
         self._region = home.info()
         self._depth = 0
         install_request_hook()
-        # IPython has no event between two statements of a cell.
-        shell.meta.begin_final_reads = self._history.begin_final_reads
         shell.ast_transformers.append(self)
         shell.events.register("post_run_cell", self._after_cell)
 
@@ -135,16 +136,13 @@ class CellRunner:
             if self._refusal.is_error:
                 raise CellNotRunError
             return ast.Module([], [])
-        if self._correction is not None and isinstance(node, ast.Module):
-            kept = self._correction.kept
-            return ast.Module([item for index, item in enumerate(node.body) if index not in kept], [])
+        if self._correction is not None:
+            return ast.Module(self._correction, [])
         if self._history.active is not None and self._history.active.run.role == "answer":
             for scenario in kernel_state.find_scenarios(self._shell.user_ns):
                 new_ids = scenario._new_process_ids()
                 if new_ids and (replaced := replace_process_ids(node, new_ids)):
                     self._show(messages.process_ids_card(replaced))
-            if isinstance(node, ast.Module):
-                insert_before_final_reads(node, "get_ipython().meta.begin_final_reads()", self._shell.user_ns)
         return node
 
     def before_cell(self, info: Any) -> None:
@@ -187,14 +185,46 @@ class CellRunner:
         except (RegionError, OSError) as error:
             self._warn(str(error))
 
+    def find_standing(self, exercise: str, variables: Collection[str]) -> Standing:
+        return find_standing(self._home, self.cells, self._history.read(), exercise, variables)
+
+    def ask_to_go_back(self, exercise: str, title: str) -> Card:
+        """Return the card of a check that later cells have overtaken. Running the answer confirms."""
+        answers = [
+            cell for cell in self.cells.cells.values() if (cell.role, cell.exercise) == ("answer", exercise)
+        ]
+        cell = next((cell for cell in answers if not cell.is_added), answers[0])
+        runs = self._history.read()
+        first = self._history.find_first_undone(runs, cell) or 0
+        preview, _ = self._history.preview(runs, first)
+        self._question = Question(cell.id, preview, is_run_all=False)
+        later = _list_later_exercises(cell, runs[first:])
+        return messages.overtaken_card(title, messages.question_card(cell, later, preview, is_skipped=False))
+
+    def outdate_cards(self, exercises: Iterable[str]) -> None:
+        """Send new cards for these checks to lesson_flow.js. Other editors ignore an update of an unknown output."""
+        titles = {name: item.title for name, item in self._lesson.exercises.items()}
+        cards = {
+            name: Card(
+                Status.PENDING, f"{name} {titles[name]}: not checked since the lab went back"
+            ).mime_bundle()
+            for name in titles.keys() & exercises
+        }
+        transient = {"display_id": "aurora-lab-undone", "aurora_lab_undone": cards}
+        self._shell.display_pub.publish({"text/plain": ""}, transient=transient, update=True)
+
+    def has_lost_state(self) -> bool:
+        """Return whether this kernel can't go on from the journal: it is empty, or its cells' sessions have ended."""
+        runs = self._history.read()
+        sessions = [run.opens_sessions for run in runs if run.opens_sessions or run.closes_sessions]
+        return not runs or (any(sessions[-1:]) and not self._history.open_sessions())
+
     def _is_experiment(self, cell: LessonCell) -> bool:
-        """Return whether an added cell only looks at its last run's result, or is new above work that is done."""
+        """Return whether an added cell is new above work that is done."""
         runs = self._history.read()
         first = self._history.find_first_undone(runs, cell)
-        if first is None or not any(run.changes_region for run in runs[first:]):
-            return False
         is_new = all(run.cell_id != cell.id for run in runs)
-        return is_new or only_reads(self._shell.transform_cell(cell.source), self._shell.user_ns)
+        return is_new and first is not None and any(run.changes_region for run in runs[first:])
 
     def _follow_region(self) -> None:
         """Reconnect after a crash or a restart, because another home's region may have taken the old address."""
@@ -208,7 +238,7 @@ class CellRunner:
         # A learner may look at their progress at any time, although that is the lesson's last cell.
         work = [run for run in runs if run.source.strip() != "lab.progress()"]
         ahead = list_exercises_ahead(self._home, self.cells, work)
-        return self._names.claim(list_adoptable(self._asked_names, self.cells, ahead))
+        return self._names.claim(list_adoptable(self._lesson.asked_names, self.cells, ahead))
 
     def _starts_next_try(self, cell: LessonCell, runs: Sequence[CellRun]) -> bool:
         """Return whether this is the first cell of a lesson that has reached its last exercise, and has cleaned up."""
@@ -244,22 +274,23 @@ class CellRunner:
         is_run_all: bool,
     ) -> None:
         first = self._history.find_first_undone(runs, cell)
+        self._history.take_over_clock(runs)
         if not self._has_resumed:
             self._history.resume(runs[:first])
             self._has_resumed = True
         if first is None:
             self._begin(cell, source, runs)
             return
-        if not is_run_all and self._begin_correction(cell, source, runs, first):
+        if not is_run_all and self._begin_correction(cell, source, runs):
             return
-        later = _list_later_exercises(cell, runs[first:])
+        undone = runs[first:]
+        later = _list_later_exercises(cell, undone)
         starts_over = self._starts_next_try(cell, runs)
         rerun = Rerun(
-            is_answer=cell.role == "answer",
-            only_computes=only_computes(self._shell.transform_cell(source)),
-            had_effects=starts_over or (runs[first].cell_id == cell.id and runs[first].changes_region),
-            undone_had_effects=starts_over or any(run.changes_region for run in runs[first:]),
-            undone_only_read=all(run.only_reads for run in runs[first:]),
+            # An added cell above other runs is more likely a look at their results.
+            is_answer=cell.role == "answer" and not (cell.is_added and undone[-1].cell_id != cell.id),
+            had_effects=starts_over or _may_have_effects(cell, undone),
+            undone_had_effects=starts_over or any(run.changes_region for run in undone),
             has_later_work=bool(later),
             is_first_cell=cell.index == 0,
             is_run_all=is_run_all,
@@ -270,18 +301,19 @@ class CellRunner:
         action = decide(
             replace(rerun, is_confirmed=bool(question and question.covers(cell, preview))), preview
         )
-        if cell.role == "answer" and action in (Action.ROLL_BACK, Action.RUN_IN_PLACE):
-            self._history.supersede(runs, cell)
         if action is Action.ROLL_BACK:
             self._roll_back(cell, source, runs, first, target, preview)
-        elif action is Action.RUN_WITHOUT_UNDO:
-            if preview.has_databases:
+        elif action in (Action.UNDO_VARIABLES, Action.RUN_WITHOUT_UNDO):
+            if action is Action.RUN_WITHOUT_UNDO and preview.has_databases:
                 self._show_status(messages.not_undone_card(cell, messages.explain_refusal(preview)))
-            self._history.undo_variables(cell.id)
+            elif action is Action.UNDO_VARIABLES and later:
+                self._show_status(
+                    messages.undone_card(Preview(), later, has_later_runs=True, repeats_above=False)
+                )
+            self._history.undo_variables(undone)
+            self._forget(undone)
             self._begin(cell, source, runs[:first])
         elif action is Action.RUN_IN_PLACE:
-            if cell.role == "answer" and not cell.is_added:
-                self._history.undo_variables(cell.id)
             self._history.resume([run for run in runs if run.cell_id != cell.id])
             self._begin(cell, source, runs, is_in_place=True)
         else:
@@ -290,24 +322,23 @@ class CellRunner:
             card = messages.question_card(cell, later, preview, is_skipped=action is Action.SKIP)
             self._refusal = Refusal(card, is_error=action is Action.ASK)
 
-    def _begin_correction(self, cell: LessonCell, source: str, runs: list[CellRun], first: int) -> bool:
+    def _begin_correction(self, cell: LessonCell, source: str, runs: list[CellRun]) -> bool:
         """If the edit leaves the last run's experiment as it is, keep that run, and return True."""
-        last = runs[first]
-        is_current = self._completed_cell == cell.id == last.cell_id
-        if cell.role != "answer" or not (is_current and last.changes_region):
-            return False
-        correction = plan_correction(
-            self._shell.transform_cell(last.source),
-            self._shell.transform_cell(source),
-            [run.source for run in runs[:first]],
-            self._shell.user_ns,
-        )
-        if correction is None:
-            return False
-        self._history.begin_correction(cell.id, source, correction.stale_names)
-        self._correction = correction
-        self._show_status(notice(messages.CORRECTED))
-        return True
+        *earlier, last = runs
+        if cell.role == "answer" and self._completed_cell == cell.id == last.cell_id and last.changes_region:
+            self._correction = plan_correction(
+                self._shell.transform_cell(last.source),
+                self._shell.transform_cell(source),
+                [run.source for run in earlier],
+                self._history.list_unchanged_variables(cell.id),
+            )
+        if self._correction is not None:
+            self._show_status(notice(messages.CORRECTED))
+        return self._correction is not None
+
+    def _forget(self, undone: Sequence[CellRun]) -> None:
+        self._history.supersede(undone)
+        self.outdate_cards(run.exercise for run in undone if run.role == "answer")
 
     def _roll_back(  # noqa: PLR0917
         self, cell: LessonCell, source: str, runs: list[CellRun], first: int, target: int, preview: Preview
@@ -315,7 +346,7 @@ class CellRunner:
         self._completed_cell = ""
         had_load = self._history.has_added_load(runs[first:])
         if preview.changes or had_load:
-            self._show_progress("Undoing this cell's last run ...")
+            self._show_progress("Undoing the last run ...")
         try:
             kept, start = self._history.roll_back(runs, first, target, preview)
         except RegionError as error:
@@ -324,20 +355,16 @@ class CellRunner:
             return
         if preview.losses:
             forget_calls_since(self._home, int(runs[target].start) / 1e9)
-        self._begin(cell, source, kept, start=start)
-        if preview.changes or preview.kept or preview.losses or had_load:
-            if runs[
-                first
-            ].workload_tables:  # Background clients write to databases that the cell hasn't touched.
-                changes = tuple(item for item in preview.changes if item.verb is not Verb.WRITTEN)
-                preview = preview._replace(changes=changes)
-            has_later_runs = len(runs) > first + 1
-            was_split = is_split_above(runs, first)
+        self._forget(runs[first:])
+        later = _list_later_exercises(cell, runs[first:])
+        if preview.changes or preview.kept or preview.losses or had_load or later:
+            has_later_runs = any(run.cell_id != cell.id for run in runs[first:])
             self._show_status(
                 messages.undone_card(
-                    preview, has_later_runs=has_later_runs, was_split=was_split, had_load=had_load
+                    preview, later, has_later_runs=has_later_runs, repeats_above=target < first
                 )
             )
+        self._begin(cell, source, kept, start=start)
 
     def _begin(self, cell: LessonCell, source: str, runs: list[CellRun], **options: Any) -> None:
         had_status = bool(self._status_display)
@@ -356,22 +383,16 @@ class CellRunner:
             self._show_status(self._refusal.card)
             self._refusal = None
         elif self._correction is not None:
+            self._completed_cell = self._completed_cell if result.success else ""
             with suppress(OSError, KeyboardInterrupt):
-                self._history.finish_correction()
+                self._history.record_correction(result.info.raw_cell)
         elif self._history.active is not None:
-            run = self._history.active.run
-            if not run.only_reads or run.cell_id == self._completed_cell:
-                self._completed_cell = run.cell_id if result.success else ""
+            self._completed_cell = self._history.active.cell.id if result.success else ""
             if self._history.active.cell.is_added:  # What the exercise has asked for belongs to this run.
                 with suppress(RegionError, OSError, KeyboardInterrupt):
                     self._claim(self._history.read())
             with suppress(RegionError, OSError, KeyboardInterrupt):
-                self._history.finish()
-            if (
-                isinstance(error := result.error_in_exec, NameError)
-                and error.name in self._history.undone_names
-            ):
-                self._show(messages.undone_variable_card(str(error.name)))
+                self._history.finish(has_failed=not result.success)
         self._correction = None
         self._attribution.close()
         self._run_all.end_cell()
@@ -394,8 +415,20 @@ class CellRunner:
         self._shell.display_pub.publish(card.mime_bundle())
 
 
+def _may_have_effects(cell: LessonCell, undone: Sequence[CellRun]) -> bool:
+    """Go by the cell's last run. If it has none, or that stopped early, there is no telling."""
+    last = undone[0]
+    if last.cell_id == cell.id:
+        return last.changes_region or (last.has_failed and not cell.is_added)
+    return not (cell.only_looks or last.role == REPLAY_ROLE)
+
+
 def _list_later_exercises(cell: LessonCell, undone: Sequence[CellRun]) -> list[str]:
-    """Return the exercises whose work a rollback would undo, except the one that the cell answers."""
-    own = cell.exercise if cell.role == "answer" else ""
-    later = (run for run in undone if run.role == "answer" and run.cell_id != cell.id and run.changes_region)
-    return list(dict.fromkeys(run.exercise for run in later if run.exercise != own))
+    """Return the exercises whose answers a rollback would undo, except those that the learner is working on."""
+    later = (
+        run.exercise
+        for run in undone
+        if run.role == "answer"
+        and (run.exercise != cell.exercise or (cell.role == "given" and run.changes_region))
+    )
+    return list(dict.fromkeys(later))

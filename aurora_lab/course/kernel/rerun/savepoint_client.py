@@ -34,13 +34,10 @@ class SavepointClient:
         """Name the tables to which these runs' background clients write, in all further requests."""
         self._workload_tables = sorted({table for run in runs for table in run.workload_tables})
 
-    def begin(self, keep: Sequence[str], *, only_reads: bool = False) -> tuple[str, str]:
+    def begin(self, keep: Sequence[str]) -> tuple[str, str]:
         """Return a new savepoint's id, and the problem that left it without a copy, if any."""
         result = self._request(
-            "begin",
-            keep,
-            "Copying the lesson's databases, so that this cell can be undone",
-            only_reads=only_reads,
+            "begin", keep, "Copying the lesson's databases, so that this cell can be undone"
         )
         return result["id"], result["problem"]
 

@@ -308,7 +308,7 @@ class LabApi:
         """Install MySQL on this machine, unless it is already installed. Raises RuntimeUnavailableError."""
         return {"version": ensure_mysql_binaries(default_version()).version}
 
-    def _list_active_faults(self) -> list[dict[str, str]]:
+    def _list_active_faults(self) -> list[Document]:
         from aurora_lab.emulator.controlplane.lab_api import active_faults  # noqa: PLC0415 - speeds up startup
 
         return active_faults.list_active_faults(self._region)

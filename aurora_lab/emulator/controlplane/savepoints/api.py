@@ -108,7 +108,7 @@ class SavepointApi:
             return {}
         self._watch_ends.pop(number, threading.Event()).set()
         if action == "begin":
-            identifier, problem = lesson.begin(savepoints, only_reads=bool(body.get("only_reads")))
+            identifier, problem = lesson.begin(savepoints)
             return {"id": identifier, "problem": problem}
         if action == "finish":
             changes = lesson.finish(savepoints[0])

@@ -45,7 +45,7 @@ from aurora_lab.emulator.controlplane.savepoints.summary import (
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.types import ClusterError
-from aurora_lab.emulator.dataplane.write_history import ANY_DATA, UNREADABLE_DATA
+from aurora_lab.emulator.dataplane.write_history import UNREADABLE_DATA
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
 log = logging.getLogger(__name__)
@@ -83,11 +83,8 @@ class LessonSavepoints:
     def bytes_done(self) -> int:
         return self._open_storage().chunks.bytes_done
 
-    def begin(self, keep: Sequence[str], *, only_reads: bool = False) -> tuple[str, str]:
-        """Make a savepoint, and delete all others except `keep`. Return its id, and why the copy failed or "".
-
-        With `only_reads`, the copy is deferred: the savepoint shares the copy of the next cell that needs one.
-        """
+    def begin(self, keep: Sequence[str]) -> tuple[str, str]:
+        """Make a savepoint, and delete all others except `keep`. Return its id, and why the copy failed or ""."""
         stored = self._open_storage()
         resources = self._select()
         summary = summarize(self._first_region, resources)
@@ -100,11 +97,11 @@ class LessonSavepoints:
                 stored.share_copy(latest, identifier)
         stored.keep_only([*keep, identifier])
         problem = ""
-        if stored.has_copy(identifier) or (only_reads and any(item.plane_id for item in resources)):
+        if stored.has_copy(identifier):
             savepoint.resources = resources
             savepoint.authors = read_authors(self._first_region, resources)
-        elif not (problem := self._copy(identifier, resources)):
-            self._share_with_readers(identifier, keep, resources)
+        else:
+            problem = self._copy(identifier, resources)
         # A failover may have finished during the copy. Its events and its new writer then belong to the savepoint.
         savepoint.statistics = dict(self._export_statistics(self._select()))
         savepoint.log_sizes = dict(self._measure_logs(resources))
@@ -238,7 +235,7 @@ class LessonSavepoints:
         for item in find_writable(resources):
             write_to = partial(Change, Verb.WRITTEN, item.rules.noun, item.name, item.region)
             if any(_has_appeared(item, run, following) for run, following in pairwise(runs)):
-                yield write_to(*ANY_DATA)
+                yield write_to(*UNREADABLE_DATA)
                 continue
             periods = [(start.positions.get(item.id), end.positions.get(item.id)) for start, end in gaps]
             known = [(start, end) for start, end in periods if start and end and start != end]
@@ -274,23 +271,6 @@ class LessonSavepoints:
                 *(item for item in savepoint.resources if item.rules.is_monitoring),
             ]
         return copy
-
-    def _share_with_readers(
-        self, identifier: str, earlier: Sequence[str], resources: Sequence[Resource]
-    ) -> None:
-        """Share a new copy with the preceding read-only cells, unless a request has changed something since."""
-        stored = self._open_storage()
-        for name in reversed(earlier):
-            savepoint = stored.read(name)
-            if stored.has_copy(name) or savepoint is None or not savepoint.resources:
-                return
-            authors = read_authors(self._first_region, [*savepoint.resources, *resources])
-            if any(
-                author["changes"] and author != savepoint.authors.get(key) for key, author in authors.items()
-            ):
-                return
-            stored.share_copy(identifier, name)
-            stored.write(name, replace(savepoint, at=iso_timestamp(), resources=[], authors={}, log_sizes={}))
 
     def _mark(self, resources: Sequence[Resource]) -> Mark:
         return Mark(read_positions(self._first_region, resources), settings.read_settings(self._first_region))

@@ -54,7 +54,7 @@ class Savepoint:
     statistics: dict[str, str] = field(default_factory=dict)
     """The servers' statistics files by data directory, compressed and in base64."""
     resources: list[Resource] = field(default_factory=list)
-    """Set only if the savepoint made no copy, because it shares an earlier copy or its cell only reads."""
+    """Set only if the savepoint made no copy, because it shares an earlier one."""
     authors: dict[str, Author] = field(default_factory=dict)
     log_sizes: dict[str, int] = field(default_factory=dict)
     """The sizes of the server logs, which may have grown since the copy was made."""

@@ -27,7 +27,7 @@ class Digest(NamedTuple):
     region: str
     revision: str
     data: str
-    """A value that each write transaction changes, or "" if there is no writer to ask."""
+    """A value that each write transaction changes, or "" if it is unknown."""
     faults: str
     tags_revision: str = ""
     writer: str = ""
@@ -65,7 +65,7 @@ def summarize(first_region: RegionState, resources: Sequence[Resource]) -> Summa
             [
                 bool(item.document.get("ReadReplicaSourceDBInstanceIdentifier") or private.get("replica")),
                 item.document.get("EngineVersion"),
-                bool(private.get("switched")),
+                _is_switched(item),
             ],
         )
     return summary
@@ -83,13 +83,14 @@ def list_changes(first_region: RegionState, before: Summary, after: Summary) -> 
         old = before.get(key, new)
         # SQL can crash a writer.
         has_failed_over = old.writer and new.writer and old.writer != new.writer
+        is_requested = (old.revision, old.tags_revision) != (new.revision, new.tags_revision)
+        values = zip(ONE_WAY_CHANGES, old.one_way, new.one_way, strict=False)
+        operation = next((name for name, was, now in values if was != now), "")
         if old.revision != new.revision and old.name != new.name:
             yield Change(Verb.RENAMED, old.noun, old.name, old.region, new.noun, new.name)
-        elif (old.revision, old.tags_revision) != (new.revision, new.tags_revision) or has_failed_over:
-            values = zip(ONE_WAY_CHANGES, old.one_way, new.one_way, strict=False)
-            operation = next((name for name, was, now in values if was != now), "")
+        elif is_requested or has_failed_over or operation:
             yield old.change(Verb.CHANGED)._replace(other_noun=operation)
-        if old.data and new.data and old.data != new.data:
+        if old.data != new.data:  # If a writer has started or stopped in between, there is no telling.
             yield old.change(Verb.WRITTEN)
         if old.faults != new.faults:
             yield old.change(Verb.STORAGE_FAULT)
@@ -104,7 +105,7 @@ def find_writable(resources: Sequence[Resource]) -> list[Resource]:
     green = {
         item.document["_lab"]["green"]
         for item in resources
-        if item.kind == BLUE_GREEN and not item.document["_lab"].get("switched")
+        if item.kind == BLUE_GREEN and not _is_switched(item)
     }
 
     def is_replica(item: Resource) -> bool:
@@ -131,10 +132,15 @@ def read_positions(first_region: RegionState, resources: Sequence[Resource]) -> 
     return positions
 
 
+def _is_switched(item: Resource) -> bool:
+    """A deployment gets the private field only when its deletion begins."""
+    return _read_status(item) == "SWITCHOVER_COMPLETED" or bool(item.document.get("_lab", {}).get("switched"))
+
+
 def _data_version(plane: ClusterPlane) -> str:
     with suppress(ClusterError, psycopg.Error):
-        if writer := plane.running_writer():
-            return plane.last_transaction(writer)
+        writer = plane.running_writer()
+        return plane.last_transaction(writer) if writer else plane.write_position()
     return ""
 
 

@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import os
+import time
+from dataclasses import replace
 
 import pytest
 
 from aurora_lab.course.formats import notebooks
+from aurora_lab.course.kernel.kernel_guard import find_cell_runner
 from aurora_lab.course.kernel.notebook_name import find_notebook_name, follow_rename
 from aurora_lab.course.kernel.outside_work import find_outside_work
+from aurora_lab.course.kernel.rerun.position import Standing
 from aurora_lab.course.places import COURSE_ENV_VAR
 from support.course.cell_edits import EditedNotebook
 from support.fakes.lesson_region import Kernel
@@ -80,11 +84,45 @@ def test_answer_that_has_run_can_be_corrected_after_a_split(lab, editor, half):
     editor.split(index := editor.index("answer-93-1"), 1)
     editor.save()
     if half:
-        assert "cell above" in editor.run("answer-93-1", insert("b"))
+        assert "ran the code above" in editor.run("answer-93-1", insert("b"))
         assert lab.rows("shop") == ["b"]
     else:
         editor.run(editor.cells[index].id)
         assert lab.rows("shop") == []
+
+
+def test_deleted_line_that_a_skipped_given_cell_also_has_is_no_split(lab, editor):
+    editor.run("answer-93-1", CREATE)
+    editor.run("answer-93-2", f"{editor.cells[editor.index('given-2')].source}\n{insert('a')}")
+    assert "ran the code above" not in editor.run("answer-93-2", insert("b"))
+    assert lab.rows("shop") == ["b"]
+
+
+def test_standing_follows_the_journal_and_the_saved_file(editor):
+    def standing(exercise):
+        editor.kernel.run("a-check", "pass")
+        return replace(find_cell_runner(editor.kernel.shell).find_standing(exercise, ["x"]), answered_at="")
+
+    editor.run("answer-93-1", CREATE)
+    assert (standing("93.1"), standing("93.2")) == (Standing(), Standing(has_gap=True))
+    editor.run("given-2")
+    assert standing("93.1") == standing("93.2") == Standing()
+    for source in ("x = 1", insert("a")):
+        editor.run("answer-93-2", source)
+        assert standing("93.1") == Standing(is_overtaken=True)
+    editor.cells[editor.index("answer-93-2")].source = insert("b")
+    editor.save()
+    os.utime(editor.path, (time.time() + 1,) * 2)
+    assert standing("93.2") == Standing(is_edited=True)
+
+
+def test_check_that_later_cells_have_overtaken_asks_in_place_of_the_answer(lab, editor):
+    editor.run("answer-93-1", CREATE)
+    editor.run("answer-93-2", insert("a"))
+    card = find_cell_runner(editor.kernel.shell).ask_to_go_back("93.1", "A title")
+    assert (card.rerun_button, "including 93.2" in repr(card)) == ("Go back and run my answer", True)
+    editor.run("answer-93-1")
+    assert lab.rows("shop") == []
 
 
 @pytest.mark.parametrize("pair", [("given-2", "answer-93-2"), ("answer-93-2", "given-2")])
@@ -136,10 +174,8 @@ def test_experiments_in_added_cells_undo_nothing(lab, editor):
     beside_answer = editor.add(editor.index("check-93-2"), insert("b"))
     above_work = editor.add(editor.index("answer-93-1"), insert("c"))
     editor.save()
-    lab.list_rows = lab.rows
     for cell, source in ((below_check, None),) * 2 + ((beside_answer, None), (above_work, None)):
         editor.run(cell, source)
-    editor.run(beside_answer, "lab.list_rows('shop')")
     assert lab.rows("shop") == ["a", "a", "b", "c"]
 
 
@@ -154,3 +190,12 @@ def test_kernel_finds_its_notebook_after_a_rename_or_save_as(editor, monkeypatch
     editor.save()
     editor.run("new-0")
     assert (find_notebook_name({}), follow_rename(editor.kernel.shell)) == (str(editor.path), None)
+
+
+@pytest.mark.parametrize("folder", ["week1", "week1/monday"])
+def test_kernel_finds_its_notebook_in_another_folder(editor, monkeypatch, folder):
+    monkeypatch.setenv("JPY_SESSION_NAME", str(editor.path))
+    (moved := editor.path.parent / folder).mkdir(parents=True)
+    editor.path = editor.path.rename(moved / editor.path.name)
+    editor.run("answer-93-1", CREATE)
+    assert find_notebook_name({}) == str(editor.path)

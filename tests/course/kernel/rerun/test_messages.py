@@ -54,8 +54,8 @@ def test_cards_before_and_after_a_rollback(assert_expected, name: str) -> None:
     cards = [
         messages.question_card(ANSWER, ["05.2", "05.3"], PREVIEWS[name], is_skipped=False),
         messages.question_card(GIVEN, [], PREVIEWS[name], is_skipped=True),
-        messages.undone_card(PREVIEWS[name], has_later_runs=True),
-        messages.undone_card(PREVIEWS[name], has_later_runs=False),
+        messages.undone_card(PREVIEWS[name], ["05.2"], has_later_runs=True, repeats_above=True),
+        messages.undone_card(PREVIEWS[name], [], has_later_runs=False, repeats_above=False),
     ]
     assert [bool(card.rerun_button) for card in cards] == [True, True, False, False]
     assert_expected("\n".join(map(repr, cards)))

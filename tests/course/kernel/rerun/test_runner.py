@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import shutil
-from types import SimpleNamespace
 
 import pytest
 
@@ -15,7 +14,7 @@ from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.lab_api.faults import apply_fault
 from aurora_lab.emulator.controlplane.savepoints import storage
-from support.fakes.lesson_region import Kernel, start_lesson_region, write_lesson
+from support.fakes.lesson_region import FilePlane, Kernel, start_lesson_region, write_lesson
 from support.waiting import eventually
 
 pytestmark = pytest.mark.extended
@@ -39,7 +38,7 @@ def shop(kernel):
 @pytest.mark.essential
 def test_correction_asks_nothing_and_says_what_the_lab_did(lab, kernel):
     kernel.run("1", "lab.create_cluster('shpo')")
-    assert kernel.run("1", CREATE).endswith("undid this cell's last run. It removed the cluster `shpo`.")
+    assert "The lab undid the last run. It removed the cluster `shpo`." in kernel.run("1", CREATE)
     assert lab.names("DBCluster") == {"shop"}
 
 
@@ -52,7 +51,7 @@ def test_second_try_forgets_only_the_connections_of_the_first(lab, shop, effect)
     shop.run("4", "lab.connect('later-answer', 'shop')")
     shop.run("3", "lab.connect('third-try', 'shop')")
     hosts = [item["host"] for item in log.connections()]
-    assert hosts == ["other-cluster", "terminal", "later-answer", "third-try"]
+    assert hosts == ["other-cluster", "terminal", "third-try"]
 
 
 def test_cell_that_a_replay_ran_does_not_get_the_state_after_the_replay(lab, tmp_path):
@@ -74,7 +73,7 @@ def test_cell_that_a_replay_ran_does_not_get_the_state_after_the_replay(lab, tmp
 def test_deletion_and_rename_are_described_by_what_the_lab_did(lab, shop):
     shop.run("3", "lab.rename_cluster('shop', 'new')")
     assert "renamed `new` back to `shop`." in shop.run("3", "lab.delete_cluster('shop')")
-    assert "brought back the cluster `shop`. On AWS, you can't undo a deletion." in shop.run(
+    assert "On AWS, you can't undo a deletion. It brought back the cluster `shop`." in shop.run(
         "3", "lab.rows('shop')"
     )
     assert lab.rows("shop") == ["a"]
@@ -96,7 +95,7 @@ def test_final_snapshot_of_a_deletion_in_a_terminal_stays(lab, shop):
 
 
 def test_question_survives_other_requests_but_not_new_losses_or_another_cell_of_the_lesson(lab, shop):
-    assert "Go back to 91.1? That would: remove the cluster `shop`." in shop.run("1", CREATE)
+    assert "including 91.2. It would remove the cluster `shop`." in shop.run("1", CREATE)
     shop.run("3", "x = 1")
     assert shop.run("1", CREATE) and shop.has_asked
     lab.insert("shop", "mine")
@@ -116,16 +115,68 @@ def test_cell_that_changed_nothing_leaves_work_from_the_console_alone(lab, shop)
     assert lab.names("DBCluster") == set()
 
 
-def test_reading_answer_is_neither_copied_nor_undone_while_others_write(lab, shop):
-    copies = set(lab.home.data.glob("savepoints/91/*.files"))
-    lab.describe_rows = lambda: lab.insert("shop", "background")
+def test_answer_that_looks_like_a_read_is_undone_if_it_was_seen_to_write(lab, shop):
+    lab.describe_rows = lambda: lab.insert("shop", "b")
+    for _ in range(3):
+        shop.run("3", "lab.describe_rows()")
+    assert lab.rows("shop") == ["a", "b"]
+
+
+def test_write_to_a_database_that_was_paused_before_the_cell_is_undone(lab, shop, monkeypatch):
+    monkeypatch.setattr(FilePlane, "last_transaction", lambda plane, _: "b" * ("b" in plane.file.read_text()))
+    for row in "bc":
+        shop.run("3", f"lab.insert('shop', {row!r})")
+    assert lab.rows("shop") == ["a", "c"]
+
+
+def test_computing_answer_goes_back_like_any_other_and_the_question_names_all_later_ones(lab, kernel):
+    kernel.run("first", CREATE)
+    for cell, source in {"1": "x = 1", "2": "lab.insert('shop', 'a')", "3": "y = 1"}.items():
+        kernel.run(cell, source)
+    assert "including 91.2 and 91.3." in kernel.run("1", "x = 2")
+    kernel.run("1", "x = 2")
+    assert (lab.rows("shop"), "y" in kernel.shell.user_ns) == ([], False)
+
+
+def test_answer_does_not_see_the_variables_of_later_cells(kernel):
+    kernel.run("1", "x = 1")
+    kernel.run("2", "y = 2")
+    assert "including 91.2." in kernel.run("1", "x = y")
+    assert isinstance(kernel.error, NameError)
+
+
+@pytest.mark.parametrize("first_try", [None, "1 / 0"])
+def test_given_cell_that_was_skipped_or_failed_goes_back_and_is_not_undone_with_the_answer(
+    lab, kernel, first_try
+):
+    if first_try:
+        kernel.run("first", first_try)
+    kernel.run("1", "lab.create_group('g')")
     for _ in range(2):
-        assert shop.run("3", "lab.describe_rows()") == ""
-    assert set(lab.home.data.glob("savepoints/91/*.files")) == copies
-    shop.run("4", "lab.insert('shop', 'later')")
-    assert "Go back to 91.3?" in shop.run("3", "lab.describe_rows()")
-    shop.run("3", "lab.describe_rows()")
-    assert lab.rows("shop") == ["a", "background", "background", "background"]
+        kernel.run("first", CREATE)
+    assert "g" not in lab.names("DBClusterParameterGroup")
+    for row in "ab":
+        kernel.run("1", f"lab.insert('shop', {row!r})")
+    assert lab.rows("shop") == ["b"]
+
+
+def test_given_cell_that_changes_something_only_at_its_second_run_keeps_later_runs_undoable(lab, kernel):
+    given = "if 'shop' in lab.names('DBCluster'): lab.insert('shop', 'given')"
+    kernel.run("first", given)
+    kernel.run("1", CREATE)
+    kernel.run("first", given)
+    assert "The lab undid" in kernel.run("1", CREATE)
+    assert (kernel.error, lab.rows("shop")) == (None, [])
+
+
+def test_each_lesson_gets_its_own_clock_back(lab, tmp_path, kernel):
+    usual = lab.region.clock.scale
+    kernel.shell.user_ns["client"] = client
+    kernel.run("1", "client.call_lab_api(lab.home, 'scale', {'scale': 60})")
+    Kernel(lab, write_lesson(tmp_path / "92.ipynb", "92")).run("1", "x = 1")
+    assert lab.region.clock.scale == usual
+    kernel.run("2", "x = 1")
+    assert lab.region.clock.scale == 60
 
 
 def test_network_and_key_that_another_cluster_uses_are_kept_with_their_parts(lab, kernel):
@@ -185,8 +236,8 @@ def test_only_the_cells_own_settings_and_events_are_undone(lab, shop):
 def test_variables_of_the_first_run_are_gone_if_the_second_raises(kernel):
     kernel.run("1", "missing = len(lab.names('DBCluster'))")
     kernel.run("1", "lab.no_such_method(); missing = 1")
-    assert "`missing` is gone, because the lab undid" in kernel.run("1", "print(missing)")
-    assert kernel.run("1", "print(never_set)") == ""
+    kernel.run("1", "print(missing)")
+    assert isinstance(kernel.error, NameError)
 
 
 def test_run_all_replays_a_half_solved_lesson_but_a_person_is_asked(lab, kernel):
@@ -358,7 +409,7 @@ def test_cluster_that_outlived_an_undo_is_not_removed_unasked(lab, kernel, monke
         kernel.run("2", CREATE)
     lab.insert("shop", "mine")
     assert "can't undo" in kernel.run("2", "pass")
-    assert "You would lose: what was written to the cluster `shop`" in kernel.run(
+    assert "You would lose: anything that you wrote to the cluster `shop`" in kernel.run(
         "1", "lab.create_group('g')"
     )
     assert lab.rows("shop") == ["mine"]
@@ -391,22 +442,11 @@ def test_rollback_does_not_wait_for_an_instance_whose_zone_had_just_failed(lab, 
 def test_corrected_number_keeps_the_experiment_and_is_undone_with_it(lab, shop):
     answer = "price = {}\nlab.insert('shop', 'b')\ndouble = 2 * price"
     shop.run("3", answer.format(1))
-    assert "the lab didn't repeat them" in shop.run("3", answer.format(2) + "\nextra = 0")
+    assert "the lab didn't repeat those lines" in shop.run("3", answer.format(2))
     assert (lab.rows("shop"), shop.shell.user_ns["double"]) == (["a", "b"], 4)
     assert "The lab undid" in shop.run("3", "lab.insert('shop', 'c')")
     assert lab.rows("shop") == ["a", "c"]
-    assert shop.shell.user_ns.keys().isdisjoint({"price", "double", "extra"})
-
-
-def test_correction_forgets_the_connections_of_the_reads_that_it_replaces(lab, shop):
-    shop.shell.user_ns["log"] = SimpleNamespace(get_rows=lambda host: lab.connect(host, "shop"))
-    experiment = "log.get_rows('experiment')\nlab.insert('shop', 'b')\n"
-    shop.run("3", experiment + "rows = log.get_rows('first')")
-    lab.connect("terminal", "shop")
-    for reads, hosts in (("log.get_rows('second')", ["second"]), ("0", [])):
-        assert "the lab didn't repeat them" in shop.run("3", f"{experiment}rows = {reads}")
-        logged = [item["host"] for item in lab.region.connection_log.connections()]
-        assert logged == ["experiment", "terminal", *hosts]
+    assert shop.shell.user_ns.keys().isdisjoint({"price", "double"})
 
 
 class Pizzeria(Scenario):
@@ -421,7 +461,7 @@ class Pizzeria(Scenario):
 def test_given_cells_writes_are_its_own_if_it_replaces_the_background_clients(
     lab, kernel, monkeypatch, start, is_undone
 ):
-    monkeypatch.setattr(history.History, "_open_sessions", lambda _: {1})
+    monkeypatch.setattr(history.History, "open_sessions", lambda _: {1})
     with attributed_to("91"):
         lab.create_cluster("shop")
     kernel.shell.user_ns["pizzeria"] = Pizzeria.__new__(Pizzeria)
@@ -429,12 +469,12 @@ def test_given_cells_writes_are_its_own_if_it_replaces_the_background_clients(
     assert read_journal(lab.home, "91")[0].changes_region is is_undone
 
 
-def test_notice_names_no_database_that_the_cell_has_not_written_to(lab, shop):
+def test_notice_does_not_claim_that_a_cell_has_written(lab, shop):
     shop.run("3", "lab.create_cluster('archive')")
     shop.run("4", "lab.insert('shop', 'b')")
     lab.insert("archive", "statistics")
     shown = shop.run("4", "lab.insert('shop', 'c')") + shop.run("4", "lab.insert('shop', 'c')")
-    assert "It reverted the changes to the lesson's data." in shown
+    assert ("The lab undid" in shown, "reverted" in shown) == (True, False)
     assert lab.rows("archive") == []
 
 

@@ -15,6 +15,8 @@ pytestmark = [
     pytest.mark.timeout(600),
 ]
 
+PAUSED = "Successfully paused the DB instance."
+
 
 @pytest.fixture
 def kernel():
@@ -84,11 +86,10 @@ def test_undo_reopens_a_session_that_the_cell_terminated(kernel):
     assert not kernel.answer("00.5", 'session.execute("select 1")').error
 
 
-def test_missing_cluster_is_out_of_order_only_where_creating_it_is_not_the_task(kernel):
+def test_setup_is_offered_only_after_a_skipped_cell(kernel):
     kernel.solve_up_to("00.2")
     assert ": passed" in kernel.check("00.1")
     cards = [kernel.check(exercise) for exercise in ("00.2", "00.3")]
-    assert ["lab.hint" in card for card in cards] == [True, False]
     assert ["Out of order" in card for card in cards] == [False, True]
 
 
@@ -148,3 +149,36 @@ def test_kernel_follows_its_region_after_a_crash(kernel):
     info = kernel.region.info
     assert info.pid != killed.pid
     assert f"at {info.address} {info.port}" in printed
+
+
+@pytest.mark.slow
+def test_answer_that_wakes_a_paused_cluster_is_no_outside_work():
+    with start_learner_kernel("05") as kernel:
+        kernel.solve_up_to("05.1")
+        kernel.run("lab.clock(100)")
+
+        def is_paused():
+            events = kernel.region.rds.describe_events(SourceType="db-instance")["Events"]
+            return [item["Message"] for item in events if "Successfully" in item["Message"]][-1:] == [PAUSED]
+
+        for exercise, slip in {
+            "05.12": ("MaxCapacity=2", "MaxCapacity=8"),
+            "05.13": ('"$TOKEN"', "TOKEN"),
+        }.items():
+            kernel.answer(exercise, kernel.solutions[f"answer-{exercise.replace('.', '-')}"].replace(*slip))
+            assert "not yet" in kernel.check(exercise)
+            eventually(is_paused, "the cluster has paused while the learner reads a hint", 300)
+            if kernel.answer(exercise).error == "CellNotRunError":  # A paused server can't say who wrote.
+                kernel.answer(exercise)
+            card = kernel.check(exercise)
+            assert (": passed" in card, "outside this notebook" in card) == (True, False), card
+            assert "optional exercise" in card
+
+
+@pytest.mark.slow
+def test_undo_of_a_switchover_says_that_aws_has_none():
+    with start_learner_kernel("15") as kernel:
+        kernel.solve_up_to("15.5")
+        kernel.answer("15.5")
+        assert "On AWS, you can't undo a switchover." in kernel.answer("15.5").text
+        assert ": passed" in kernel.check("15.5")

@@ -308,7 +308,12 @@ def test_rollback_waits_for_an_active_dsql_cluster(lab, status, answer, is_ready
         )
     with lab.cell():
         pass
-    plane = Mock(last_transaction=last_transaction, running_writer=str, nodes=SimpleNamespace(faults=dict))
+    plane = Mock(
+        last_transaction=last_transaction,
+        running_writer=str,
+        write_position=str,
+        nodes=SimpleNamespace(faults=dict),
+    )
     dsql.wake.side_effect = lambda: dsql.find_plane.configure_mock(side_effect={"abc": plane}.get)
     try:
         lab.undo(restart=True)
@@ -374,7 +379,8 @@ def test_database_from_a_run_that_is_not_recorded_may_have_anybodys_writes(lab, 
     with lab.cell():
         pass
     losses = lab.preview(len(lab.runs)).losses
-    assert losses == (() if is_recorded else (WRITTEN, WRITTEN._replace(name="zoo")))
+    possible = Change(Verb.WRITTEN, *SHOP, *UNREADABLE_DATA)
+    assert losses == (() if is_recorded else (possible, possible._replace(name="zoo")))
 
 
 def test_users_change_needs_consent_only_once(lab, rows):
