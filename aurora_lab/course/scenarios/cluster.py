@@ -11,6 +11,7 @@ from functools import cached_property, partial
 from typing import Any
 
 import psycopg
+from psycopg import sql
 
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.common.timeouts import StallTimeout
@@ -137,15 +138,26 @@ class LabCluster:
                 "MasterUserPassword": "PGPASSWORD",
                 "DatabaseName": "PGDATABASE",
             }
-            if params.get("WithExpressConfiguration"):
-                del login["MasterUserPassword"]
+            if is_express := params.get("WithExpressConfiguration"):
+                del login["MasterUserPassword"], login["DatabaseName"]
             self.rds.create_db_cluster(
                 DBClusterIdentifier=self.name,
                 Engine="aurora-postgresql",
                 **{name: os.environ[variable] for name, variable in login.items()},
                 **params,
             )
+            if is_express:
+                self._create_express_database(os.environ["PGDATABASE"])
         self._wait_for_available_status()
+
+    def _create_express_database(self, name: str) -> None:
+        """Express configuration refuses DatabaseName (FACTS 13.28), so the database is created afterwards."""
+        if name != "postgres":
+            self.wait_until_available()
+            cluster = self.describe()
+            login = {"host": cluster["Endpoint"], **self._token_params(cluster), "dbname": "postgres"}
+            statement = sql.SQL("CREATE DATABASE {}").format(sql.Identifier(name)).as_string()
+            query_with_retry(lambda: login, statement, (), QUERY_RETRY_SECONDS)
 
     def add_instance(
         self,

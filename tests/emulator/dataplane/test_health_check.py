@@ -54,7 +54,7 @@ def test_reader_health_check_reports_lag_and_error_until_reader_is_repointed(
     cluster.plane.measure(cluster.one.resource_id)
     cluster.plane.servers.write_postgresql_conf(cluster.two.name, primary="host=127.0.0.1 port=1")
     cluster.plane.servers.reload(cluster.two.name)
-    receivers_sql = "SELECT count(*) FROM pg_stat_wal_receiver"
+    receivers_sql = "SELECT count(*) FROM pg_stat_get_wal_receiver_builtin() WHERE pid IS NOT NULL"
     wait_until(lambda: cluster.query_value(cluster.two, receivers_sql) == 0, "the reader is cut off")
     cluster.query(cluster.one, "CREATE TABLE t AS SELECT generate_series(1, 1000) AS i")
     cluster.plane.measure(cluster.one.resource_id)

@@ -205,7 +205,7 @@ def test_replica_lag_setting_delays_commits_on_readers_but_not_promotion(
     wait_until(lambda: cluster.query_value(cluster.two, delay_sql) == "1min", "the reader has the setting")
     cluster.query(cluster.one, "INSERT INTO late VALUES (1)")
     lsn = cluster.query_value(cluster.one, "SELECT pg_current_wal_lsn()")
-    received_sql = f"SELECT pg_last_wal_receive_lsn() >= '{lsn}'"
+    received_sql = f"SELECT pg_last_wal_receive_lsn_builtin() >= '{lsn}'"
     wait_until(lambda: cluster.query_value(cluster.two, received_sql), "the reader has received the commit")
     assert cluster.query_value(cluster.two, "SELECT count(*) FROM late") == 0
     cluster.plane.kill(cluster.one.resource_id)
@@ -218,7 +218,7 @@ def test_replica_lag_setting_delays_commits_on_readers_but_not_promotion(
     wait_until(lambda: cluster.query_value(cluster.three, delay_sql) == "1min", "the reader lags again")
     cluster.query(cluster.two, "INSERT INTO late VALUES (2)")
     lsn = cluster.query_value(cluster.two, "SELECT pg_current_wal_lsn()")
-    received_sql = f"SELECT pg_last_wal_receive_lsn() >= '{lsn}'"
+    received_sql = f"SELECT pg_last_wal_receive_lsn_builtin() >= '{lsn}'"
     wait_until(
         lambda: cluster.query_value(cluster.three, received_sql), "the reader has received the new row"
     )

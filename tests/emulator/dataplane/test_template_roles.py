@@ -149,7 +149,6 @@ def test_master_user_can_manage_roles_checkpoint_and_terminate_sessions(
         master.execute("CHECKPOINT")
         master.execute("SET session_replication_role = replica")
         master.execute("SET log_min_duration_statement = 0")
-        assert master.execute("SELECT count(*) > 0 FROM pg_ls_waldir()").fetchone() == (True,)
         assert master.execute("SHOW data_directory").fetchone() is not None
         with shared_cluster.connect(shared_cluster.one, user="reporter") as reporter:
             (pid,) = reporter.execute("SELECT pg_backend_pid()").fetchone() or (0,)
@@ -166,8 +165,44 @@ def test_settings_and_wal_receiver_view_expose_no_password(shared_cluster: DataP
         passfile = shared_cluster.plane.layout.passfile.read_text()
         passwords = {line.rsplit(":", 1)[1] for line in passfile.splitlines()}
         assert not [name for name, value in settings if any(word in (value or "") for word in passwords)]
-    receiver = shared_cluster.query(shared_cluster.two, "SELECT conninfo FROM pg_stat_wal_receiver")
+    receiver = shared_cluster.query(
+        shared_cluster.two, "SELECT conninfo FROM pg_stat_get_wal_receiver_builtin() WHERE pid IS NOT NULL"
+    )
     assert not [text for (text,) in receiver if any(word in text for word in passwords)]
+
+
+@pytest.mark.parametrize(
+    ("source", "message"),
+    [
+        (
+            "pg_last_wal_receive_lsn()",
+            "Function pg_last_xlog_receive_location() is currently not supported for Aurora",
+        ),
+        (
+            "pg_last_xact_replay_timestamp()",
+            "pg_last_xact_replay_timestamp() is currently not supported for Aurora",
+        ),
+        ("pg_catalog.pg_ls_waldir()", "pg_ls_waldir() is currently not supported for Aurora"),
+        ("pg_stat_wal_receiver", "Function pg_stat_get_wal_receiver() is currently not supported in Aurora"),
+    ],
+)
+def test_wal_function_that_aurora_refuses_is_refused_to_users(shared_cluster, source, message) -> None:
+    for instance in (shared_cluster.one, shared_cluster.two):
+        with pytest.raises(psycopg.errors.FeatureNotSupported) as refusal:
+            shared_cluster.query(instance, f"SELECT * FROM {source}")
+        assert refusal.value.diag.message_primary == message
+    with shared_cluster.plane.connect(shared_cluster.two.resource_id, dbname=DATABASE) as admin:
+        assert admin.execute(f"SELECT * FROM {source}").fetchall()
+
+
+def test_wal_functions_that_lessons_call_are_kept(shared_cluster: DataPlaneCluster) -> None:
+    writer, reader = shared_cluster.one, shared_cluster.two
+    assert shared_cluster.query_value(writer, "SELECT pg_current_wal_lsn() > '0/0' FROM pg_stat_wal")
+    assert shared_cluster.query_value(reader, "SELECT pg_last_wal_replay_lsn() > '0/0'")
+    assert shared_cluster.query_value(reader, "SELECT max(highest_lsn_rcvd) > 0 FROM aurora_replica_status()")
+    # Monitoring tools rely on this: a call that isn't reached is no error.
+    guarded = "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_receive_lsn() END"
+    assert shared_cluster.query_value(writer, guarded) is None
 
 
 def test_passfile_and_tls_key_are_readable_only_by_owner(shared_cluster: DataPlaneCluster) -> None:

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
+import psycopg
 import pytest
 
 from aurora_lab.emulator.dataplane.connections import WRONG_PASSWORD_ERROR
@@ -109,6 +110,8 @@ def install_outdated_functions(cluster: DataPlaneCluster, *databases: str) -> No
                 DROP FUNCTION pg_catalog.aurora_inject_crash(text);
                 CREATE FUNCTION pg_catalog.aurora_inject_crash(kind text) RETURNS int LANGUAGE sql AS $$ SELECT 1 $$;
                 CREATE FUNCTION pg_catalog.aurora_gone() RETURNS int LANGUAGE sql AS $$ SELECT 1 $$;
+                DROP FUNCTION pg_catalog.pg_ls_waldir();
+                ALTER FUNCTION pg_catalog.pg_ls_waldir_builtin() RENAME TO pg_ls_waldir;
                 """
             )
 
@@ -125,6 +128,8 @@ def test_writer_start_updates_aurora_functions_in_every_database(cluster: DataPl
     cluster.plane.start_writer(cluster.one)
     for database in ("another", "postgres"):
         assert cluster.query(cluster.one, FUNCTIONS_SQL, dbname=database) == functions
+        with pytest.raises(psycopg.errors.FeatureNotSupported):
+            cluster.query(cluster.one, "SELECT * FROM pg_ls_waldir()", dbname=database)
     cluster.query(cluster.one, "CREATE DATABASE later TEMPLATE template0")
     assert cluster.query(cluster.one, FUNCTIONS_SQL, dbname="later") == functions
     # A view keeps its old function if the signature has changed. If only the body has, it gets the new body.
@@ -154,6 +159,8 @@ def test_update_adds_no_aurora_functions_to_rds_instance(cluster: DataPlaneClust
     plane.start_writer(cluster.one)
     for database in (DATABASE, "postgres"):
         assert cluster.query(cluster.one, FUNCTIONS_SQL, dbname=database) == []
+        assert cluster.query(cluster.one, "SELECT * FROM pg_ls_waldir()", dbname=database)
+        assert cluster.query(cluster.one, "SELECT * FROM pg_stat_wal_receiver", dbname=database) == []
     ((version,),) = cluster.query(
         cluster.one,
         "SELECT shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = 'rdsadmin'",

@@ -30,6 +30,7 @@ PRESETS: dict[str, tuple[object, str]] = {
     "AvailabilityZones": (None, "The zones are chosen for you."),
     "BackupRetentionPeriod": (1, MODIFY_LATER),
     "DatabaseInsightsMode": ("standard", MODIFY_LATER),
+    "DatabaseName": (None, "Leave it out, connect to the database postgres, and run CREATE DATABASE."),
     "DBClusterParameterGroupName": (None, MODIFY_LATER),
     "EnableHttpEndpoint": (False, "Leave it out, and call EnableHttpEndpoint once the cluster is available."),
     "EnableIAMDatabaseAuthentication": (True, TOKENS_ONLY),

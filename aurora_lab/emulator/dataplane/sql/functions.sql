@@ -544,6 +544,51 @@ BEGIN
 END
 $do$;
 
+-- Aurora refuses some of PostgreSQL's functions on WAL (FACTS 7.56, 7.61). The server calls a built-in function by its
+-- oid, whatever the catalog says, so each is renamed, and a wrapper takes its name. The administrator may still call
+-- them. So may everybody on an RDS instance and on its Aurora replica, whose catalog lacks aurora_version().
+CREATE OR REPLACE FUNCTION pg_catalog.lab_refuse_on_aurora(message text) RETURNS void
+LANGUAGE plpgsql STABLE
+SET search_path = pg_catalog, pg_temp
+AS $$
+BEGIN
+    IF current_user <> 'rdsadmin' AND to_regprocedure('pg_catalog.aurora_version()') IS NOT NULL THEN
+        RAISE feature_not_supported USING
+            MESSAGE = message,
+            HINT = 'aurora_replica_status() has the log position and the lag of each instance.';
+    END IF;
+END
+$$;
+
+DO $do$
+DECLARE
+    receiver_view text := pg_get_viewdef('pg_catalog.pg_stat_wal_receiver');
+    refused record;
+    builtin regproc;
+BEGIN
+    FOR refused IN
+        SELECT * FROM (VALUES
+            ('pg_last_wal_receive_lsn', 'Function pg_last_xlog_receive_location() is currently not supported for Aurora'),
+            ('pg_last_xact_replay_timestamp', 'pg_last_xact_replay_timestamp() is currently not supported for Aurora'),
+            ('pg_ls_waldir', 'pg_ls_waldir() is currently not supported for Aurora'),
+            ('pg_stat_get_wal_receiver', 'Function pg_stat_get_wal_receiver() is currently not supported in Aurora')
+        ) AS r (name, message)
+    LOOP
+        IF to_regproc(format('pg_catalog.%s_builtin', refused.name)) IS NULL THEN
+            EXECUTE format('ALTER FUNCTION pg_catalog.%1$s() RENAME TO %1$s_builtin', refused.name);
+        END IF;
+        builtin := format('pg_catalog.%s_builtin', refused.name);
+        EXECUTE format(
+            'CREATE OR REPLACE FUNCTION pg_catalog.%s(%s) RETURNS %s LANGUAGE sql PARALLEL RESTRICTED AS %L',
+            refused.name, pg_get_function_arguments(builtin), pg_get_function_result(builtin),
+            format('SELECT pg_catalog.lab_refuse_on_aurora(%L); SELECT * FROM pg_catalog.%s_builtin()',
+                   refused.message, refused.name));
+    END LOOP;
+    -- The view has followed the renamed function. Its earlier text names the wrapper.
+    EXECUTE 'CREATE OR REPLACE VIEW pg_catalog.pg_stat_wal_receiver AS ' || receiver_view;
+END
+$do$;
+
 -- Who may read all data may read statistics, too: they would hold some of the password hashes.
 ALTER TABLE pg_catalog.pg_authid ALTER COLUMN rolpassword SET STATISTICS 0;
 DELETE FROM pg_catalog.pg_statistic WHERE starelid = 'pg_catalog.pg_authid'::regclass;

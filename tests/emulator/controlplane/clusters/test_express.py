@@ -23,6 +23,7 @@ REFUSED_PARAMS: list[tuple[dict[str, Any], str]] = [
     ({"EnableIAMDatabaseAuthentication": False}, "token"),
     ({"StorageEncrypted": True}, "key that AWS owns"),
     ({"KmsKeyId": "alias/mine"}, "key that AWS owns"),
+    ({"DatabaseName": "shop"}, r"support DatabaseName\. .* CREATE DATABASE"),
     ({"Port": 6000}, "default port"),
     ({"StorageType": "aurora-iopt1"}, "ModifyDBCluster"),
     ({"BackupRetentionPeriod": 7}, "ModifyDBCluster"),
@@ -65,7 +66,7 @@ def test_one_call_creates_cluster_and_serverless_writer(fake_region: FakeRegion)
 
 
 def test_settings_that_can_be_chosen_are_applied(fake_region: FakeRegion) -> None:
-    chosen = {"MasterUsername": "owner", "DatabaseName": "books", "DeletionProtection": True}
+    chosen = {"MasterUsername": "owner", "DeletionProtection": True}
     capacity = {"MinCapacity": 0.5, "MaxCapacity": 4}
     cluster = fake_region.rds(
         "CreateDBCluster", **EXPRESS, **chosen, Port=5432, ServerlessV2ScalingConfiguration=capacity

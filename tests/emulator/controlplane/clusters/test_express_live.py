@@ -104,3 +104,13 @@ def test_available_express_cluster_has_its_writer_and_its_restore_explains_the_l
     result = run_command([sys.executable, "-m", "aurora_lab.cli", "psql", "--home", region.home.folder, copy])
     for text in (result.stderr, *region.event_messages(copy)[:1]):
         assert "--enable-iam-database-authentication" in text
+
+
+@pytest.mark.extended
+def test_lab_helper_creates_the_database_that_express_configuration_refuses(region, monkeypatch):
+    login = {"PGUSER": "teacher", "PGDATABASE": "school", "AURORA_LAB_HOME": str(region.home.folder)}
+    for variable, value in (region.environment() | login).items():
+        monkeypatch.setenv(variable, value)
+    cluster = LabCluster(unique_name("quick"), region.info.region, lambda: 0.1)
+    cluster.create(WithExpressConfiguration=True)
+    assert cluster.query("SELECT current_database()::text") == [("school",)]
