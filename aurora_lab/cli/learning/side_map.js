@@ -49,6 +49,11 @@ class MapPoller {
   }
 
   follow(lesson) {
+    // An open replay and the list of changes belong to the previous lesson.
+    if (lesson !== this.#lesson) {
+      this.#container.replaceChildren();
+      this.#frame = this.#onFrame = undefined;
+    }
     this.#lesson = lesson;
     this.poll();
   }
@@ -72,15 +77,17 @@ class MapPoller {
     const width = this.#container.clientWidth;
     if (this.#isPolling || document.hidden || !width) return;
     this.#isPolling = true;
+    const lesson = this.#lesson;
     try {
-      this.#show(await this.#request({ lesson: this.#lesson, width, failover: this.#frame?.failover.version ?? "" }));
+      const frame = await this.#request({ lesson, width, failover: this.#frame?.failover.version ?? "" });
+      if (lesson === this.#lesson) this.#show(frame);
       this.#errorLine.hidden = true;
     } catch (error) {
       if (this.#errorLine.textContent !== error.message) this.#errorLine.textContent = error.message;
       this.#errorLine.hidden = false;
     }
     this.#isPolling = false;
-    this.#timer = setTimeout(() => this.poll(), PAUSE_MILLISECONDS[this.#pace()]);
+    this.#timer = setTimeout(() => this.poll(), lesson === this.#lesson ? PAUSE_MILLISECONDS[this.#pace()] : 0);
   }
 
   #show(frame) {
@@ -150,7 +157,9 @@ export async function createPlugins(library) {
     await Promise.all([app.restored, ...styles]);
 
     const mayOpen = () => WIDE_WINDOW.matches && !LESSONS_WITHOUT_MAP.includes(lessonOf(notebook));
-    const hasRoom = () => mayOpen() && ![...shell.widgets("main")].some(({ id }) => SPLIT_TABS.test(id));
+    // Such a tab takes no room while it is behind another one, or in the notebook's place.
+    const isBesideNotebook = (widget) => SPLIT_TABS.test(widget.id) && widget.isVisible && notebook?.isVisible;
+    const hasRoom = () => mayOpen() && ![...shell.widgets("main")].some(isBesideNotebook);
     const openIfWanted = () => notebook && !isClosed && hasRoom() && shell.activateById(ID);
     let hadRoom = hasRoom();
     let wasVisible = false;

@@ -22,6 +22,7 @@ MAX_SENTENCES = 3
 """The limit for one caption. The picture shows the rest, and a longer one is hard to follow with a screen reader."""
 GENERATED_NAME = re.compile(r"application-autoscaling-[0-9a-f-]{31}([0-9a-f]{5})")
 """Matches the name of a reader that auto scaling has added, and captures the end that its box shows."""
+PROMOTION_SENTENCE = "{} is no longer a replica, but a database of its own."
 STATUS_PHRASES = {
     "creating": "is being created",
     "deleting": "is being deleted",
@@ -58,7 +59,7 @@ def describe_changes(before: Sequence[LiveState], after: Sequence[LiveState]) ->
         if previous := old.pop(_subject(item), None):
             sentences += _database_changes(previous, item, remaining)
         elif item.get("is_rds") and item["id"] in known:
-            sentences.append(f"{item['id']} is no longer a replica, but a database of its own.")
+            sentences.append(PROMOTION_SENTENCE.format(item["id"]))
         else:
             sentences.append(_describe_status(item, item["status"]))
     # A database also disappears when it is renamed, and for a moment when the lab undoes a cell.
@@ -112,6 +113,8 @@ def _database_changes(old: LiveState, new: LiveState, remaining: set[str]) -> It
 
 
 def _instance_changes(old: LiveState | None, new: LiveState) -> Iterator[str]:
+    if old and old.get("source") and not new.get("source"):
+        yield PROMOTION_SENTENCE.format(new["id"])
     if old and old["az"] != new["az"]:
         yield f"{_subject(new)} now runs in {new['az']}."
     if old and "note" in new and "note" not in old:

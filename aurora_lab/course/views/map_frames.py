@@ -76,7 +76,7 @@ class FrameSequence:
             if len(after) < len(before):
                 self.last = replace(last, recent_changes=())  # They may be about what is gone or undone.
             if last.region_state.get("undone_lesson") and not state.get("undone_lesson"):
-                descriptions = ["The undo has ended."]
+                descriptions = ["The databases are back to where they were before the cell's last run."]
             if last.state == UNREACHABLE:
                 descriptions.insert(0, "The lab is responding again.")
             rendered = render_map(state, self._cluster)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections import Counter
+
 from aurora_lab.common.home import Home
 from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.records.lesson_record import LessonRecord
@@ -28,10 +30,12 @@ def fetch_map_state(home: Home, lesson: str = "", *, log_positions: bool | None 
     """Return the live state of the home's AWS Region. Raise RegionError.
 
     From other Regions, it has the lesson's databases and the members of global databases. By default, log positions
-    (VCL, VDL and SCL) and intact quorums are left out until the learner has begun the lesson that explains them.
+    (VCL, VDL and SCL) and intact quorums are left out until the learner has begun the lesson that explains them, and
+    where two databases of one owner need the room.
     """
     state = client.fetch_live_state(home, FETCH_TIMEOUT_SECONDS)
-    state.setdefault("resources", [])  # A region that an earlier release started has none.
+    for kind in ("resources", "failovers"):
+        state.setdefault(kind, [])  # A region that an earlier release started has none.
     for name in state.get("regions", ()):
         if name != state["region"]:
             other_home = Home(home.folder)
@@ -40,17 +44,23 @@ def fetch_map_state(home: Home, lesson: str = "", *, log_positions: bool | None 
             for kind in DATABASE_KINDS:
                 state[kind] += [item for item in other[kind] if "global" in item or _is_lessons(item, lesson)]
             state["resources"] += [item for item in other.get("resources", ()) if _is_lessons(item, lesson)]
+            state["failovers"] += other.get("failovers", ())
     if undone_lesson := state.get("undone_lesson"):
         # A rollback kills, deletes and restarts them, which would look like an outage.
         for kind in ALL_KINDS:
             state[kind] = [item for item in state[kind] if item.get("owner") not in (undone_lesson, None)]
     _mark_cut_off_secondaries(state["clusters"])
-    if log_positions is None:
-        log_positions = lesson == STORAGE_LESSON or _has_begun(home, STORAGE_LESSON)
+    if lesson.isdecimal():
+        names = [item["id"] for item in state["clusters"] if not _is_other_lessons(item, lesson)]
+        state["failovers"] = [item for item in state["failovers"] if item["cluster"] in names]
+    if log_positions is None and lesson == STORAGE_LESSON:
+        log_positions = True
+    has_begun = log_positions is None and _has_begun(home, STORAGE_LESSON)
+    owners = Counter(item.get("owner") for kind in DATABASE_KINDS for item in state.get(kind, ()))
     for kind in DATABASE_KINDS:
         for item in state.get(kind, ()):
             item["is_lessons"] = _is_lessons(item, lesson)
-            _hide_details(item, log_positions)
+            _hide_details(item, log_positions or (has_begun and owners[item.get("owner")] == 1))
             if item["is_lessons"]:
                 _hide_answers(item, home, lesson)
     return state
@@ -60,32 +70,31 @@ def without_other_lessons(state: LiveState, lesson: str) -> LiveState:
     """Return the state with only this lesson's databases and the user's, who may have made one for the lesson."""
     if not lesson:
         return state
-    kept = {
-        kind: [
-            item
-            for item in state[kind]
-            if _is_lessons(item, lesson) or not str(item.get("owner")).isdecimal()
-        ]
-        for kind in ALL_KINDS
-    }
-    names = [item["id"] for item in kept["clusters"]]
-    failovers = [item for item in state.get("failovers", ()) if item["cluster"] in names]
+    kept = {kind: [item for item in state[kind] if not _is_other_lessons(item, lesson)] for kind in ALL_KINDS}
     omitted = {item["owner"] for kind in DATABASE_KINDS for item in state[kind] if item not in kept[kind]}
-    return {**state, **kept, "failovers": failovers, "lesson": lesson, "omitted_lessons": sorted(omitted)}
+    return {**state, **kept, "lesson": lesson, "omitted_lessons": sorted(omitted)}
 
 
 def _is_lessons(database: LiveState, lesson: str) -> bool:
     return bool(lesson) and database.get("owner") == lesson
 
 
+def _is_other_lessons(database: LiveState, lesson: str) -> bool:
+    return str(database.get("owner")).isdecimal() and not _is_lessons(database, lesson)
+
+
 def _mark_cut_off_secondaries(clusters: list[Document]) -> None:
-    """Also hide the lag of a secondary's readers. It is behind their own storage, and not behind the primary."""
+    """Also hide the lag of a secondary's or a replica's readers. It is behind their own storage, not the source."""
     members = [item for item in clusters if "global" in item]
     lost = {
         item["global"]["id"]
         for item in members
         if item["global"]["is_primary"] and item.get("is_region_down")
     }
+    for item in clusters:
+        if item.get("replica_of"):
+            for instance in item["instances"]:
+                instance["lag_ms"] = None
     for item in members:
         if item["global"]["id"] in lost and not item.get("is_region_down"):
             item["problem"] = (

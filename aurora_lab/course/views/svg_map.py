@@ -1,6 +1,7 @@
 """Renders the region's live state as an SVG map of any width, at one font size. It does no I/O.
 
 A database is drawn from top to bottom: endpoints, instances and storage, across a column for each AZ.
+Replication is a thick arrow, between two pictures or two disks. Once it has stopped, it is dashed, and crossed out.
 
 Color is never the only indicator. A writer has a diamond and a thick outline, a reader has a circle, and an RDS standby
 has a square. Lines are solid for the cluster endpoint, dashed for the reader endpoint, and dotted for other endpoints.
@@ -12,12 +13,12 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from html import escape
-from itertools import pairwise
 from textwrap import wrap
 
 from aurora_lab.course.views import text_map
 from aurora_lab.course.views.drawing import BACKGROUND_COLOR, THEME_CSS, chars_that_fit, svg_text
-from aurora_lab.course.views.text_map import CUSTOM, GLOBAL, READER, WRITER, EndpointRoute, LiveState
+from aurora_lab.course.views.map_replication import Replication, find_replication, find_server_replications
+from aurora_lab.course.views.text_map import CUSTOM, GLOBAL, PROXY, READER, WRITER, EndpointRoute, LiveState
 
 WIDTH = 720
 MIN_WIDTH = 330
@@ -29,21 +30,28 @@ FONT_SIZE = 12
 PILL_HEIGHT = 24
 MAX_BOX_WIDTH = 190
 MAX_NAME_LINES = 3
-MAX_PICTURES = 2
+DISK_HEIGHT = 34
+PROXY_HEIGHT = 66
+"""What a proxy and its clients need above the endpoints' labels."""
+ARROW_HEAD = 11
 LANE_WIDTH = 4
 ERROR_COLOR = "#d32f4b"
 NEUTRAL_COLOR = "#8a919c"
 STORAGE_COLOR = "#2f9e83"
+REPLICATION_COLOR = "#b455c8"
+DEPLOYMENT_COLORS = {"blue": "#3d7be0", "green": "#3aa54a"}
+PLAIN_FRAME = f"fill='none' stroke='{NEUTRAL_COLOR}'"
 COLORS = {
     **dict.fromkeys((WRITER, text_map.PRIMARY), "#d9772b"),
     **dict.fromkeys((READER, text_map.REPLICA), "#4a84d8"),
-    **dict.fromkeys((CUSTOM, GLOBAL), "#9a72d8"),
+    **dict.fromkeys((CUSTOM, GLOBAL, PROXY), "#9a72d8"),
     text_map.STANDBY: NEUTRAL_COLOR,
 }
-DASHES = {WRITER: "none", READER: "6 3", CUSTOM: "2 3", GLOBAL: "2 3"}
+DASHES = {WRITER: "none", READER: "6 3", CUSTOM: "2 3", GLOBAL: "2 3", PROXY: "none"}
 FAILURE_STATUSES = ("down", "failed", "not responding", "rebooting")
 HIGHLIGHT = "fill='none' stroke='#e6b800' stroke-opacity='0.55' stroke-width='9'"
 """A halo around what a failover's step is about."""
+Point = tuple[float, float]
 Rect = tuple[float, float, float, float]
 """Left, top, width and height."""
 
@@ -81,21 +89,23 @@ def render_svg_map(state: LiveState, cluster: str | None = None, width: int = WI
     """Render the map of one cluster, or of everything."""
     canvas = _Canvas(width)
     databases = text_map.select_databases(state, cluster)
-    for line in text_map.format_preamble(state, cluster):
-        canvas.y += 8
-        canvas.write(line, size=13)
+    preamble = text_map.format_preamble(state, cluster)
+    # A side bar has just enough room for two pictures, so a list of snapshots has to follow them.
+    is_full = len(databases) > 1 and not state.get("undone_lesson")
+    _write_lines(canvas, [] if is_full else preamble)
     if not databases:
         top = canvas.y + 10
         canvas.y = top + 70
         canvas.parts += [_draw_zone(canvas, state["region"] + letter, top, "") for letter in "abc"]
         canvas.y += GAP
-    for previous, database in pairwise([{}, *databases]):
-        # A side bar has room for two pictures, and that of a single RDS instance says the least.
-        if len(databases) > MAX_PICTURES and database.get("is_rds") and len(database["instances"]) == 1:
-            _write_rds_instance(canvas, database)
-        else:
-            _draw_replication(canvas, previous, database)
-            _draw_database(canvas, database, database.get("region", state["region"]))
+    for index, database in enumerate(databases):
+        for above in databases[:index]:
+            if link := find_replication(above, database):
+                _draw_link_between(canvas, link, points_down=True)
+            elif link := find_replication(database, above):
+                _draw_link_between(canvas, link, points_down=False)
+        _draw_database(canvas, database, database.get("region", state["region"]))
+    _write_lines(canvas, preamble if is_full else [])
     canvas.write(text_map.format_omitted(state))
     return canvas.to_svg()
 
@@ -111,42 +121,78 @@ def render_svg_volume(volume: LiveState, caption: Sequence[str]) -> str:
     return canvas.to_svg()
 
 
-def _write_rds_instance(canvas: _Canvas, database: LiveState) -> None:
-    canvas.y += GAP
-    canvas.write(text_map.format_title(database), size=13, bold=True)
-    canvas.write(f"{text_map.instance_status(database)}, in {database['az']}, with its own disk")
-    for cause in text_map.unique_problems([database]):
-        canvas.write(f"✗ {cause}", bold=True)
-    canvas.y += GAP
+def _write_lines(canvas: _Canvas, lines: Sequence[str]) -> None:
+    for line in lines:
+        canvas.y += 8
+        canvas.write(line, size=13)
 
 
-def _draw_replication(canvas: _Canvas, above: LiveState, below: LiveState) -> None:
-    text, is_up = text_map.format_replication(above, below)
-    if not text:
-        return
-    arrow = "↓" if above["global"]["is_primary"] else "↑"
-    rect = (4 * MARGIN, canvas.y - 4, canvas.width - 8 * MARGIN, PILL_HEIGHT)
-    canvas.parts.append(_draw_panel(rect, 12, COLORS[GLOBAL] if is_up else ERROR_COLOR, 1.5))
-    canvas.write(f"{arrow if is_up else '✗'} {text}", bold=True)
-    canvas.y += GAP
+def _link_color(link: Replication) -> str:
+    if link.inactivity:
+        return NEUTRAL_COLOR
+    return ERROR_COLOR if link.failure else REPLICATION_COLOR
+
+
+def _draw_link(link: Replication, path: str, tip: Point, *, points_down: bool) -> str:
+    """Draw a replication's arrow, which ends at `tip`. `path` leads to where its head begins."""
+    color = _link_color(link)
+    x, y = tip
+    head = f"M {x:.1f} {y:g} l -7 {-ARROW_HEAD if points_down else ARROW_HEAD} h 14 z"
+    return (
+        f"<g class='al-replication' data-from='{escape(link.source['id'])}' data-to='{escape(link.target['id'])}'>"
+        f"<title>{escape(text_map.format_replication(link))}</title>"
+        f"<path d='{path}' fill='none' stroke='{color}' stroke-width='{2 if link.stop_reason else 4}' "
+        f"stroke-dasharray='{'3 3' if link.stop_reason else 'none'}'/><path d='{head}' fill='{color}'/></g>"
+    )
+
+
+def _draw_link_between(canvas: _Canvas, link: Replication, *, points_down: bool) -> None:
+    """Draw the arrow between two pictures, with its words on the right."""
+    x = 5 * MARGIN
+    top = canvas.y - 3
+    left = x + 3 * MARGIN
+    max_width = canvas.width - left
+    state = text_map.format_replication_state(link)
+    lines = [
+        (line, bold)
+        for text, bold in ((text_map.format_replication_ends(link), True), (state, False))
+        for line in _wrap_name(text, chars_that_fit(max_width, FONT_SIZE, bold))
+    ]
+    bottom = top + 14 + LINE_HEIGHT * max(len(lines), 2)
+    tail, tip = (top, bottom) if points_down else (bottom, top)
+    neck = tip - ARROW_HEAD if points_down else tip + ARROW_HEAD
+    canvas.parts.append(_draw_link(link, f"M {x} {tail:g} V {neck:g}", (x, tip), points_down=points_down))
+    if link.stop_reason:
+        canvas.parts.append(_draw_cross(x, (tail + neck) / 2, _link_color(link)))
+    for number, (line, bold) in enumerate(lines, start=1):
+        y = top + 3 + number * LINE_HEIGHT
+        canvas.parts.append(svg_text(left, y, line.strip(), FONT_SIZE, bold=bold, max_width=max_width))
+    canvas.y = bottom - 1
 
 
 def _draw_database(canvas: _Canvas, database: LiveState, region: str) -> None:
     routes = text_map.endpoint_routes(database)
+    proxies = text_map.list_proxies(database)
     servers = database["instances"]
+    is_compared = database["is_compared"]
+    top = canvas.y + 1
+    first_part = len(canvas.parts)
     canvas.y += GAP
     canvas.write(text_map.format_title(database), size=13, bold=True)
-    canvas.write(text_map.format_location(database))
+    canvas.write(text_map.format_subtitle(database))
     canvas.y += GAP
     if "client" in database:
         _draw_client(canvas, database, len(routes))
-    pills_top = canvas.y
-    zones_top = pills_top + PILL_HEIGHT + 28
+    pills_top = canvas.y + (PROXY_HEIGHT if proxies else 0)
+    zones_top = pills_top + PILL_HEIGHT + (14 if is_compared else 28)
     behind = len(canvas.parts)
     canvas.y = zones_top + 10
-    boxes = _draw_servers(canvas, servers, len(routes))
-    (_draw_disks if database.get("is_rds") else _draw_volume)(canvas, database)
-    canvas.y += 24
+    boxes = _draw_servers(canvas, database, len(routes))
+    if database.get("is_rds"):
+        _draw_disks(canvas, database)
+    else:
+        _draw_volume(canvas, database)
+    canvas.y += 20 if is_compared else 24
     for zone in (region + letter for letter in "abc"):
         failure = (
             "Region down"
@@ -158,15 +204,35 @@ def _draw_database(canvas: _Canvas, database: LiveState, region: str) -> None:
     for number, route in enumerate(routes):
         is_highlighted = route.kind == database.get("highlighted_endpoint")
         pill = _pill_rect(canvas, number, len(routes), pills_top)
-        canvas.parts.append(_draw_endpoint(route, pill, boxes, (number, len(routes)), is_highlighted))
+        canvas.parts.append(
+            _draw_routes(route, pill, boxes, (number, len(routes)), zones_top, is_highlighted=is_highlighted)
+        )
+        canvas.parts.append(
+            _draw_proxy(route, pill, proxies[number]) if route.kind == PROXY else _draw_endpoint(route, pill)
+        )
     for server in servers:
         if server.get("is_blocked"):
-            left, top, width, _ = boxes[server["id"]][0]
-            canvas.parts.append(_draw_badge(left + width / 2, top - 6, "blocked"))
-    canvas.y += 16
-    for cause in text_map.unique_problems([database, *servers]):
+            left, box_top, width, _ = boxes[server["id"]][0]
+            canvas.parts.append(_draw_badge(left + width / 2, box_top - 6, "blocked"))
+    canvas.y += GAP if is_compared and not text_map.format_outages(database) else 16
+    _write_problems(canvas, database)
+    if is_compared:
+        color = DEPLOYMENT_COLORS.get(database.get("deployment", {}).get("color"))
+        style = (
+            f"fill='{color}' fill-opacity='0.1' stroke='{color}' stroke-width='2'" if color else PLAIN_FRAME
+        )
+        canvas.parts.insert(first_part, _draw_rect((1, top, canvas.width - 2, canvas.y - top), 10, style))
+        canvas.y += 3
+
+
+def _write_problems(canvas: _Canvas, database: LiveState) -> None:
+    for cause in text_map.unique_problems([database, *database["instances"]]):
         canvas.write(f"✗ {cause}", bold=True)
         canvas.y += GAP
+    for link in find_server_replications(database):
+        if consequence := text_map.describe_unreplicated_writes(link):
+            canvas.write(consequence, bold=True)
+            canvas.y += GAP
 
 
 def _draw_rect(rect: Rect, radius: float, attributes: str) -> str:
@@ -220,14 +286,16 @@ def _pill_rect(canvas: _Canvas, number: int, count: int, top: float) -> Rect:
     return (MARGIN + step * (number + 0.5) - width / 2, top, width, PILL_HEIGHT)
 
 
-def _draw_endpoint(
+def _draw_routes(
     route: EndpointRoute,
     pill: Rect,
     boxes: dict[str, tuple[Rect, int]],
     position: tuple[int, int],
+    zones_top: float,
+    *,
     is_highlighted: bool,
 ) -> str:
-    """Draw an endpoint's label, and an arrow from it to each instance that it resolves to.
+    """Draw an arrow from an endpoint or a proxy to each instance that it leads to.
 
     An arrow enters an AZ's first box from above. To the other boxes, it runs down the endpoint's lane at their left.
     """
@@ -247,31 +315,63 @@ def _draw_endpoint(
             end = left + width / 2 + 14 * (number - (count - 1) / 2)
             tail = ""
             head = f"M {end - 4.5:.1f} {top - 8:g} l 4.5 8 l 4.5 -8 z"
-        path = f"d='M {x:.1f} {y:g} C {x:.1f} {y + 24:g} {end:.1f} {y + 4:g} {end:.1f} {y + 31:g} {tail}'"
+        curve = f"C {x:.1f} {zones_top - 4:g} {end:.1f} {y + 4:g} {end:.1f} {zones_top + 3:g}"
+        path = f"d='M {x:.1f} {y:g} {curve} {tail}'"
         markup += f"<path {path} {HIGHLIGHT}/>" if is_highlighted else ""
         markup += (
             f"<path class='al-{route.kind} al-arrow' data-to='{escape(name)}' {path} fill='none' stroke='{color}' "
             f"stroke-width='2' stroke-dasharray='{DASHES[route.kind]}'/><path d='{head}' fill='{color}'/>"
         )
+    return markup
+
+
+def _draw_proxy(route: EndpointRoute, pill: Rect, proxy: LiveState) -> str:
+    """Draw a proxy that ends where an endpoint's label would, below its clients."""
+    left, pill_top, width, _ = pill
+    top = pill_top - PROXY_HEIGHT
+    x = left + width / 2
+    color = COLORS[PROXY]
+    clients, *pool = text_map.format_proxy_load(proxy)
+    markup = (
+        f"<g class='al-proxy' data-id='{escape(route.name)}'>"
+        f"<title>{escape(route.label)} points to {escape(route.target_text)}</title>"
+        + _draw_panel((left, top, width, 22), 7, NEUTRAL_COLOR, 1.5)
+        + svg_text(x, top + 15, clients, FONT_SIZE, anchor="middle")
+        + f"<path d='M {x:.1f} {top + 22:g} v 8' stroke='{color}' stroke-width='2'/>"
+        + f"<path d='M {x - 4.5:.1f} {top + 29:g} l 4.5 8 l 4.5 -8 z' fill='{color}'/>"
+        + _draw_panel((left, top + 37, width, PROXY_HEIGHT + PILL_HEIGHT - 37), 7, color, 1.5)
+    )
+    for number, line in enumerate([route.label, *pool]):
+        fitted = _abbreviate(line, chars_that_fit(width - 6, FONT_SIZE))
+        y = top + 53 + number * LINE_HEIGHT
+        markup += svg_text(x, y, fitted, FONT_SIZE, bold=not number, max_width=width - 6, anchor="middle")
+    return markup + "</g>"
+
+
+def _draw_endpoint(route: EndpointRoute, pill: Rect) -> str:
+    x = pill[0] + pill[2] / 2
+    y = pill[1] + PILL_HEIGHT
+    color = COLORS[route.kind]
     max_width = pill[2] - 6
     label = route.label if len(route.label) <= chars_that_fit(max_width, FONT_SIZE) else route.name
     return (
-        f"{markup}<g><title>{escape(route.label)} points to {escape(route.target_text)}</title>"
+        f"<g><title>{escape(route.label)} points to {escape(route.target_text)}</title>"
         + _draw_panel(pill, 12, color if route.instances else NEUTRAL_COLOR, 1.5, DASHES[route.kind])
         + svg_text(x, y - 8, label, FONT_SIZE, max_width=max_width, anchor="middle")
         + "</g>"
     )
 
 
-def _draw_servers(canvas: _Canvas, servers: Sequence[LiveState], lanes: int) -> dict[str, tuple[Rect, int]]:
+def _draw_servers(canvas: _Canvas, database: LiveState, lanes: int) -> dict[str, tuple[Rect, int]]:
     """Draw the boxes, each with a line down to its storage. Return each one's place, and its level in its AZ."""
+    servers = database["instances"]
     zones = [server["az"] for server in servers]
     levels = max(map(zones.count, zones), default=1)
     gutter = 2 + LANE_WIDTH * lanes if levels > 1 else 0
     width = min(canvas.column_width - 12 - gutter, MAX_BOX_WIDTH)
-    texts = [_fit_box_text(server, width) for server in servers]
+    texts = [_fit_box_text(server, width, is_brief=database["is_compared"]) for server in servers]
     height = 10 + LINE_HEIGHT * max((len(name) + len(lines) for name, lines in texts), default=2)
-    bottom = canvas.y + levels * (height + GAP) + 10
+    bottom = canvas.y + levels * (height + GAP) + (4 if database["is_compared"] else 10)
     boxes: dict[str, tuple[Rect, int]] = {}
     for index, (server, (name, lines)) in enumerate(zip(servers, texts, strict=True)):
         zone = zones[index]
@@ -286,6 +386,9 @@ def _draw_servers(canvas: _Canvas, servers: Sequence[LiveState], lanes: int) -> 
             if zone in zones[index + 1 :]
             else f"{left + width / 2:.1f} {top + height:g}"
         )
+        if database.get("is_rds"):
+            disk_left, _, disk_width, _ = _disk_rect(canvas, servers, server, bottom)
+            start += f" V {bottom - 5:g} H {disk_left + disk_width / 2:.1f}"
         canvas.parts.append(
             f"<path class='al-storage-link' d='M {start} V {bottom:g}' fill='none' stroke='{STORAGE_COLOR}' "
             f"stroke-width='2' stroke-dasharray='{'none' if text_map.is_serving(server) else '2 3'}'/>"
@@ -298,20 +401,31 @@ def _draw_servers(canvas: _Canvas, servers: Sequence[LiveState], lanes: int) -> 
     return boxes
 
 
-def _fit_box_text(server: LiveState, width: float) -> tuple[list[str], list[str]]:
+def _fit_box_text(server: LiveState, width: float, *, is_brief: bool) -> tuple[list[str], list[str]]:
     """Return the lines of a box's name, and its other lines.
 
-    In a narrow box, each comma starts a line, so that a changing figure doesn't change the box's height.
+    In a narrow box, each comma starts a line, so that a changing figure doesn't change the box's height. If `is_brief`,
+    such a box has no instance class, so that two pictures fit into a side bar.
     """
-    lines = text_map.instance_lines(server)
+    lines = text_map.instance_lines(
+        {**server, "class": None} if is_brief and width < MAX_BOX_WIDTH else server
+    )
+    if server.get("access"):  # It implies "available".
+        lines[0] = f"{server['role']}, {server['access']}"
+    if is_brief:
+        lines = list(filter(None, lines))
     lines[0] = f"{text_map.SYMBOLS[server['role']]} {lines[0]}"
     max_chars = chars_that_fit(width - 10, FONT_SIZE)
     if width < MAX_BOX_WIDTH:
         lines = [phrase for line in lines for phrase in line.split(", ")]
-    lines = [re.sub("connections?", "conn.", line) if len(line) > max_chars else line for line in lines]
+    lines = [_abbreviate(line, max_chars) for line in lines]
     name = _wrap_name(server["id"], chars_that_fit(width - 10, FONT_SIZE, bold=True))
     name[MAX_NAME_LINES - 1 :] = filter(None, ["".join(name[MAX_NAME_LINES - 1 :])])
     return list(map(str.strip, name)), [part for line in lines for part in wrap(line, int(max_chars)) or [""]]
+
+
+def _abbreviate(line: str, max_chars: float) -> str:
+    return re.sub("connections?", "conn.", line) if len(line) > max_chars else line
 
 
 def _wrap_name(text: str, max_chars: float) -> list[str]:
@@ -346,25 +460,91 @@ def _draw_box(rect: Rect, server: LiveState, name: Sequence[str], lines: Sequenc
         y = top + 2 + number * LINE_HEIGHT
         markup += svg_text(left + 7, y, line, FONT_SIZE, bold=number <= len(name), max_width=width - 10)
     if status in FAILURE_STATUSES:
-        markup += (
-            f"<circle class='al-failure' cx='{left + width - 3:.1f}' cy='{top + 1:g}' r='9' fill='{ERROR_COLOR}'/>"
-            + svg_text(left + width - 3, top + 5, "✗", FONT_SIZE, "#fff", bold=True, anchor="middle")
-        )
+        markup += _draw_cross(left + width - 3, top + 1, ERROR_COLOR)
     return markup + "</g>"
 
 
+def _draw_cross(x: float, y: float, color: str) -> str:
+    circle = f"<circle class='al-failure' cx='{x:.1f}' cy='{y:g}' r='9' fill='{color}'/>"
+    return circle + svg_text(x, y + 4, "✗", FONT_SIZE, "#fff", bold=True, anchor="middle")
+
+
+def _disk_rect(canvas: _Canvas, servers: Sequence[LiveState], server: LiveState, top: float) -> Rect:
+    """Return the place of an RDS server's disk. Those of one AZ stand side by side, the lowest box's on the left."""
+    neighbors = [item["id"] for item in reversed(servers) if item["az"] == server["az"]]
+    step = (canvas.column_width - GAP) / len(neighbors)
+    width = min(step - GAP, MAX_BOX_WIDTH)
+    middle = canvas.column_left(server["az"]) + GAP / 2 + step * (neighbors.index(server["id"]) + 0.5)
+    return (middle - width / 2, top, width, DISK_HEIGHT)
+
+
 def _draw_disks(canvas: _Canvas, database: LiveState) -> None:
-    """Draw the storage of RDS instances, which isn't shared."""
-    zones = [server["az"] for server in database["instances"]]
-    for zone in dict.fromkeys(zones):
-        left = canvas.column_left(zone) + 1
-        width = canvas.column_width - 2
-        label = "its own disk" if zones.count(zone) == 1 else "a disk each"
-        canvas.parts.append(
-            _draw_panel((left, canvas.y, width, 24), 7, STORAGE_COLOR, 1.5)
-            + svg_text(left + width / 2, canvas.y + 16, label, FONT_SIZE, anchor="middle")
+    """Draw a disk for each RDS server, and below them the arrows from disk to disk, each in its own lane."""
+    servers = database["instances"]
+    links = list(find_server_replications(database))
+    middles = {}
+    for server in servers:
+        rect = _disk_rect(canvas, servers, server, canvas.y)
+        middles[server["id"]] = rect[0] + rect[2] / 2
+        is_behind = any(link.target is server and text_map.is_behind(link) for link in links)
+        canvas.parts.append(_draw_disk(rect, server, is_behind=is_behind))
+    canvas.y += DISK_HEIGHT
+    bottom = canvas.y
+    canvas.y += 8 if links else 0
+    labels = ""
+    for link in sorted(links, key=lambda link: abs(middles[link.source["id"]] - middles[link.target["id"]])):
+        start, end = middles[link.source["id"]], middles[link.target["id"]]
+        lane = canvas.y + 12
+        path = f"M {start:.1f} {bottom:g} V {lane:g} H {end:.1f} V {bottom + ARROW_HEAD:g}"
+        canvas.parts.append(_draw_link(link, path, (end, bottom), points_down=False))
+        labels += _draw_link_label(canvas, link, ((start + end) / 2, lane), abs(end - start) - 16)
+        canvas.y += 22
+    canvas.parts.append(labels)
+
+
+def _draw_link_label(canvas: _Canvas, link: Replication, middle: Point, room: float) -> str:
+    """Draw the longest label that fits between the two disks, or else the shortest."""
+    state = text_map.format_replication_state(link)
+    if link.stop_reason:
+        labels = [f"✗ no replication: {state}", "✗ no replication"]
+    elif link.is_synchronous:
+        labels = ["synchronous replication", state]
+    else:
+        labels = [
+            ", ".join(filter(None, [kind, state]))
+            for kind in ("asynchronous replication", "async. replication", "async.")
+        ]
+    label = next((text for text in labels if len(text) <= chars_that_fit(room - 8, 11)), labels[-1])
+    width = 8 + len(label) / chars_that_fit(1, 11)
+    x = min(max(middle[0], MARGIN + width / 2), canvas.width - MARGIN - width / 2)
+    panel = _draw_panel((x - width / 2, middle[1] - 9, width, 18), 9, _link_color(link), 1.5)
+    return panel + svg_text(x, middle[1] + 4, label, 11, anchor="middle")
+
+
+def _draw_disk(rect: Rect, server: LiveState, *, is_behind: bool) -> str:
+    left, top, width, height = rect
+    is_down = server.get("is_down")
+    color = ERROR_COLOR if is_down or is_behind else STORAGE_COLOR
+    state = "behind" if is_behind else "unreachable" if is_down else ""
+    lines = ["its own disk" if chars_that_fit(width, FONT_SIZE) > 12 else "disk", *filter(None, [state])]
+    first_line = top + height / 2 + 12 - LINE_HEIGHT * len(lines) / 2
+    return (
+        f"<g class='al-disk' data-id='{escape(server['id'])}'><title>disk of {escape(server['id'])}</title>"
+        + _draw_panel(rect, 7, color, 1.5)
+        + "".join(
+            svg_text(
+                left + width / 2,
+                first_line + number * 14,
+                line,
+                FONT_SIZE,
+                bold=number > 0,
+                max_width=width,
+                anchor="middle",
+            )
+            for number, line in enumerate(lines)
         )
-    canvas.y += 24
+        + "</g>"
+    )
 
 
 def _draw_volume(canvas: _Canvas, cluster: LiveState) -> None:
@@ -374,7 +554,9 @@ def _draw_volume(canvas: _Canvas, cluster: LiveState) -> None:
     canvas.y += GAP
     if volume["nodes"]:
         _draw_storage_nodes(canvas, volume["nodes"])
-        canvas.write("cluster volume", bold=True)
+        canvas.write(
+            text_map.SHARED_VOLUME_LABEL if cluster.get("is_beside_rds") else "cluster volume", bold=True
+        )
         canvas.write(text_map.format_volume_health(volume))
         for line, is_loss in text_map.describe_lost_quorum(volume):
             canvas.write(line, bold=is_loss)
@@ -384,6 +566,8 @@ def _draw_volume(canvas: _Canvas, cluster: LiveState) -> None:
         canvas.write("cluster volume", bold=True)
         is_secondary = not cluster.get("global", {}).get("is_primary", True)
         description = "a copy of the primary's volume" if is_secondary else "spread over the three AZs"
+        if source := cluster.get("replica_of"):
+            description = f"a copy of the disk of {source}"
         canvas.write("unreachable" if cluster.get("is_region_down") else description)
     for remark in text_map.format_volume_remarks(cluster):
         canvas.write(remark, bold=True)

@@ -11,6 +11,7 @@ from rich.text import Text
 
 from aurora_lab.course.views import text_map
 from aurora_lab.course.views.map_frames import LIVE, Frame
+from aurora_lab.course.views.map_replication import find_replications
 from aurora_lab.course.views.text_map import PRIMARY, READER, REPLICA, WRITER, LiveState
 
 ROLE_STYLES = {WRITER: "bold dark_orange", PRIMARY: "bold dark_orange", READER: "blue", REPLICA: "blue"}
@@ -30,6 +31,8 @@ def render_terminal_map(
     parts += map(Text, text_map.format_preamble(frame.region_state, cluster))
     for item in databases:
         parts += _render_database(item, item.get("region", frame.region_state["region"]), width)
+    for link in find_replications(databases):
+        parts.append(Text(text_map.format_replication(link), "bold red" if link.failure else "bold"))
     for title, lines in text_map.recent_activity(frame.region_state):
         parts += [
             Text(title, "bold"),
@@ -40,6 +43,10 @@ def render_terminal_map(
 
 def _render_database(database: LiveState, region: str, width: int) -> Iterator[RenderableType]:
     yield Text(text_map.format_title(database), "bold")
+    for line in filter(
+        None, [text_map.format_subtitle(database), *text_map.proxy_and_storage_lines(database)]
+    ):
+        yield Text(f"  {line}")
     for cause in text_map.unique_problems([database, *database["instances"]]):
         yield Text(f"  {cause}", "bold red")
     endpoints = Table.grid(padding=(0, 1))

@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+import math
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
-from itertools import combinations, starmap
 from typing import Any
 
 from aurora_lab.common.wording import join_names, pluralize
+from aurora_lab.course.views.map_replication import (
+    Replication,
+    find_replications,
+    find_server_replications,
+    order_for_comparison,
+)
 from aurora_lab.models.quorum import AURORA_QUORUM
 
 LiveState = Mapping[str, Any]
@@ -17,11 +23,22 @@ WRITER = "writer"
 READER = "reader"
 CUSTOM = "custom"
 GLOBAL = "global"
+PROXY = "proxy"
 PRIMARY = "primary"
 REPLICA = "replica"
 STANDBY = "standby"
 """An RDS Multi-AZ instance's standby serves no clients, so it must not look like a reader."""
 SYMBOLS = {WRITER: "◆", PRIMARY: "◆", READER: "○", REPLICA: "○", STANDBY: "□"}
+READ_ONLY = "read-only"
+ACCEPTS_WRITES = "accepts writes"
+SHARED_VOLUME_LABEL = "one shared cluster volume holds every commit"
+DEPLOYMENT_ROLES = {
+    ("blue", False): "blue (production)",
+    ("green", False): "green (staging)",
+    ("blue", True): "blue (former production)",
+    ("green", True): "green (now production)",
+}
+"""By color, and by whether the deployment has switched over."""
 IN_SYNC = "in-sync"
 IDLE = "idle"
 UP_TO_DATE_NODE_STATES = frozenset({IN_SYNC, IDLE, "starting"})
@@ -39,14 +56,15 @@ class EndpointRoute:
     """An endpoint, and the instances that it can currently resolve to."""
 
     kind: str
-    """`writer`, `reader`, `global` or `custom`."""
+    """`writer`, `reader`, `global`, `custom` or `proxy`."""
     name: str
-    """`cluster`, `reader`, `global`, or the identifier of a custom endpoint or an RDS instance."""
+    """`cluster`, `reader`, `global`, or the identifier of a custom endpoint, a proxy or an RDS instance."""
     instances: tuple[str, ...]
 
     @property
     def label(self) -> str:
-        return f"custom endpoint {self.name}" if self.kind == CUSTOM else f"{self.name} endpoint"
+        labels = {CUSTOM: f"custom endpoint {self.name}", PROXY: f"proxy {self.name}"}
+        return labels.get(self.kind, f"{self.name} endpoint")
 
     @property
     def target_text(self) -> str:
@@ -55,23 +73,34 @@ class EndpointRoute:
 
 
 def select_databases(state: LiveState, cluster: str | None = None) -> list[LiveState]:
-    """Return what the map of `cluster`, or of everything, shows: the lesson's databases first, and then the newest.
+    """Return what the map of `cluster`, or of everything, shows, in the map's order.
 
-    An RDS instance gets the form of a cluster, whose "instances" are itself, its standby and its read replicas.
+    An RDS instance gets the form of a cluster, whose "instances" are itself, its standby and its read replicas,
+    even promoted ones. A database "is_compared" if its owner has another one on the map.
     """
-    families: dict[str, list[LiveState]] = {}
-    for item in sorted(state["databases"], key=lambda item: bool(item.get("source"))):
-        families.setdefault(item.get("source") or item["id"], []).extend(_rds_servers(item))
-    rds = [{**servers[0], "is_rds": True, "instances": servers} for servers in families.values()]
-    databases = (
-        [item for item in state["clusters"] if item["id"] == cluster] if cluster else state["clusters"] + rds
+    databases = [item for item in state["clusters"] if cluster in (None, "", item["id"])]
+    if not cluster:
+        databases += _group_rds_instances(state["databases"])
+    return order_for_comparison(
+        [
+            _add_labels(item, [other for other in databases if other.get("owner") == item.get("owner")])
+            for item in databases
+        ]
     )
-    databases = sorted(
-        databases, key=lambda item: (item.get("is_lessons", False), item.get("created_at", "")), reverse=True
-    )
-    # Two pictures are in view, and a clone or a green cluster makes sense only beside its source.
-    source = databases[0].get("source_cluster") if databases else None
-    return databases[:1] + sorted(databases[1:], key=lambda item: item["id"] != source)
+
+
+def _group_rds_instances(instances: Iterable[LiveState]) -> list[LiveState]:
+    families: dict[tuple[str, str], list[LiveState]] = {}
+    for item in sorted(instances, key=lambda item: (item.get("created_at", ""), bool(item.get("source")))):
+        region = item.get("region", "")
+        origin = item.get("source") or item.get("promoted_from") or ""
+        family = families[region, item["id"]] = families.get((region, origin), [])
+        family.extend(_rds_servers(item))
+    return [
+        {**servers[0], "is_rds": True, "instances": servers}
+        for (_, name), servers in families.items()
+        if servers[0]["id"] == name
+    ]
 
 
 def _rds_servers(item: LiveState) -> Iterator[LiveState]:
@@ -80,16 +109,68 @@ def _rds_servers(item: LiveState) -> Iterator[LiveState]:
         yield {
             **standby,
             "id": f"standby of {item['id']}",
+            "standby_of": item["id"],
             "role": STANDBY,
             "status": "available" if standby["synchronous"] else "creating",
             "is_down": standby["az"] in item.get("failed_zones", ()),
         }
 
 
+def _add_labels(database: LiveState, compared: Sequence[LiveState]) -> LiveState:
+    """Add what tells a database from the others in `compared`, which includes it: its version, and who can write."""
+    labeled = {
+        **database,
+        "is_compared": len(compared) > 1,
+        "is_beside_rds": any(item.get("is_rds") for item in compared),
+        "shows_version": len({item.get("engine_version") for item in compared}) > 1,
+        "is_read_only": _is_read_only(database),
+    }
+    if volume := database.get("volume"):
+        is_blocked = database.get("global", {}).get("blocks_commits")
+        labeled["volume"] = {**volume, "is_read_only": labeled["is_read_only"], "is_blocked": is_blocked}
+    shows_access = labeled["is_compared"] or labeled["is_read_only"] or database.get("is_rds")
+    labeled["instances"] = [
+        {
+            **item,
+            "is_up": is_running(item) and not item.get("is_down"),
+            "access": _describe_access(labeled, item) if shows_access else "",
+        }
+        for item in database["instances"]
+    ]
+    return labeled
+
+
+def _is_read_only(database: LiveState) -> bool:
+    """Return whether a cluster as a whole refuses writes."""
+    return bool(
+        database.get("replica_of")
+        or database.get("deployment", {}).get("is_read_only")
+        or not database.get("global", {}).get("is_primary", True)
+        or any(item["role"] == WRITER and item.get("is_read_only") for item in database["instances"])
+    )
+
+
+def _describe_access(database: LiveState, server: LiveState) -> str:
+    """Return READ_ONLY, ACCEPTS_WRITES, or "" if a write would get no answer."""
+    if server["role"] == STANDBY or not is_serving(server):
+        return ""
+    if database["is_read_only"] or server.get("is_read_only") or server["role"] in (READER, REPLICA):
+        return READ_ONLY
+    volume = database.get("volume")
+    can_commit = database.get("is_rds") or (volume and volume["write_quorum"] and not volume["is_blocked"])
+    return ACCEPTS_WRITES if can_commit and server.get("leads_to") and not server.get("is_blocked") else ""
+
+
+def list_proxies(database: LiveState) -> list[LiveState]:
+    targets = database["instances"] if database.get("is_rds") else [database]
+    return [proxy for item in targets for proxy in item.get("proxies", ())]
+
+
 def endpoint_routes(cluster: LiveState) -> list[EndpointRoute]:
-    """Return a database's endpoints, without a cluster's instance endpoints, whose targets never change."""
+    """Return a database's proxies and endpoints, without a cluster's instance endpoints, whose targets never change."""
+    proxies = [EndpointRoute(PROXY, item["id"], tuple(item["leads_to"])) for item in list_proxies(cluster)]
     if cluster.get("is_rds"):
-        return [
+        return proxies + [
             EndpointRoute(WRITER if item["role"] == PRIMARY else READER, item["id"], tuple(item["leads_to"]))
             for item in cluster["instances"]
             if item["role"] != STANDBY
@@ -98,6 +179,7 @@ def endpoint_routes(cluster: LiveState) -> list[EndpointRoute]:
     member = cluster.get("global") or {}
     reader = EndpointRoute(READER, "reader", tuple(targets.get(READER) or ()))
     return [
+        *proxies,
         *([EndpointRoute(GLOBAL, GLOBAL, tuple(member["leads_to"]))] if member.get("is_primary") else []),
         EndpointRoute(WRITER, "cluster", tuple(targets.get(WRITER) or ())),
         *([] if cluster.get("hides_reader_endpoint") else [reader]),
@@ -147,33 +229,73 @@ def format_cluster_status(cluster: LiveState) -> str:
 
 def format_title(database: LiveState) -> str:
     if database.get("is_rds"):
-        return f"RDS instance {database['id']}"
+        names = [item["id"] for item in database["instances"] if item["role"] == PRIMARY] or [database["id"]]
+        return f"RDS instance{'s' if len(names) > 1 else ''} {join_names(names)}"
     return f"cluster {database['id']}: {format_cluster_status(database)}"
 
 
-def format_location(cluster: LiveState) -> str:
-    """Return a cluster's Region and role if it is part of a global database, or else ""."""
-    if not (member := cluster.get("global")):
-        return ""
-    role = "primary" if member["is_primary"] else "secondary"
-    return f"{cluster['region']}, {role} of the global database {member['id']}"
+def format_subtitle(database: LiveState) -> str:
+    """Return a database's part in a global database or a deployment, its version if that differs, and "read-only"."""
+    parts = []
+    if member := database.get("global"):
+        role = "primary" if member["is_primary"] else "secondary"
+        parts.append(f"{database['region']}, {role} of global database {member['id']}")
+    if deployment := database.get("deployment"):
+        parts.append(DEPLOYMENT_ROLES[deployment["color"], deployment["is_switched"]])
+    if database.get("shows_version") and database.get("engine_version"):
+        parts.append(f"version {database['engine_version']}")
+    if database.get("is_read_only") and not database.get("is_region_down"):
+        parts.append(READ_ONLY)
+    return ", ".join(parts)
 
 
-def format_replication(first: LiveState, second: LiveState) -> tuple[str, bool]:
-    """Describe the link between a primary and its secondary, and say whether it works. The text is "" without one."""
-    members = [item.get("global", {}) for item in (first, second)]
+def format_replication_state(link: Replication) -> str:
+    """Return why a link has stopped, or how far its target is behind. It is "" if that hasn't been measured."""
+    if link.stop_reason:
+        return link.stop_reason
+    if link.is_synchronous:
+        return "synchronous"
+    if link.lag_bytes:
+        return f"lag {math.ceil(link.lag_bytes / 1000):,} kB"
+    if link.lag_ms:
+        return f"lag {format_lag(link.lag_ms)}"
+    return "caught up" if 0 in (link.lag_ms, link.lag_bytes) else ""
+
+
+def format_replication_ends(link: Replication) -> str:
+    target = "its standby" if link.is_synchronous else link.target["id"]
+    return f"{'no ' if link.stop_reason else ''}replication from {link.source['id']} to {target}"
+
+
+def format_replication(link: Replication) -> str:
+    return ": ".join(filter(None, [format_replication_ends(link), format_replication_state(link)]))
+
+
+def is_behind(link: Replication) -> bool:
+    """Return whether an RDS replica that no longer receives changes was last seen at an earlier LSN than its source."""
+    lsns = link.target.get("lsn"), link.source.get("lsn")
+    return bool(link.failure and not link.inactivity and lsns[0] and lsns[1] and lsns[0] < lsns[1])
+
+
+def describe_unreplicated_writes(link: Replication) -> str:
+    """Say what a stopped link to a present or former RDS replica means for the data, or return ""."""
     if (
-        not all(members)
-        or members[0]["id"] != members[1]["id"]
-        or members[0]["is_primary"] == members[1]["is_primary"]
+        not link.stop_reason
+        or link.is_synchronous
+        or link.source.get("standby")
+        or link.target["status"] == "creating"
     ):
-        return "", False
-    primary, secondary = (first, second) if members[0]["is_primary"] else (second, first)
-    if down := [item["region"] for item in (primary, secondary) if item.get("is_region_down")]:
-        return f"no replication: {down[0]} is down", False
-    lag = secondary["global"].get("lag_ms")
-    suffix = "" if lag is None else f", lag {format_lag(lag)}" if lag else ", caught up"
-    return f"replication to {secondary['region']}{suffix}", True
+        return ""
+    return f"Writes that didn't reach {link.target['id']} are only on the disk of {link.source['id']}."
+
+
+def format_proxy_load(proxy: LiveState) -> list[str]:
+    """Return the counts of a proxy's clients, of its database connections, and of those that are pinned."""
+    return [
+        pluralize(proxy["clients"], "client"),
+        pluralize(proxy["connections"], "DB connection"),
+        f"{proxy['pinned']} pinned",
+    ]
 
 
 def format_outages(database: LiveState) -> list[str]:
@@ -188,11 +310,11 @@ def unique_problems(items: Iterable[LiveState]) -> list[str]:
 
 
 def format_connections_and_lag(item: LiveState) -> str:
-    """Format an instance's connection count and, for a reader, its lag."""
+    """Format an instance's connection count and, for a reader, its lag. An RDS replica's lag is on its arrow."""
     connections = pluralize(int(item.get("connections") or 0), "connection")
     lag = item.get("lag_ms")
     return (
-        connections if lag is None or item.get("role") == WRITER else f"{connections}, lag {format_lag(lag)}"
+        connections if lag is None or item.get("role") != READER else f"{connections}, lag {format_lag(lag)}"
     )
 
 
@@ -221,9 +343,9 @@ def instance_lines(item: LiveState) -> list[str]:
 
     In a failover's step, a note replaces the load, which wasn't recorded.
     """
-    status = f"{item['role']}, {instance_status(item)}"
+    status = ", ".join(filter(None, [item["role"], instance_status(item), item.get("access")]))
     if item["role"] == STANDBY:
-        return [status]
+        return [status, "no clients"]
     return [status, format_tier_and_class(item), item.get("note", format_connections_and_lag(item))]
 
 
@@ -246,7 +368,9 @@ def format_volume_health(volume: LiveState) -> str:
     if not volume["write_quorum"] and all(node["state"] in UP_TO_DATE_NODE_STATES for node in nodes):
         return "the writer is connecting to the storage nodes"
     in_sync = sum(node["state"] == IN_SYNC for node in nodes)
-    meaning = "commits succeed" if volume["write_quorum"] else "commits wait"
+    meaning = "commits succeed" if volume["write_quorum"] and not volume.get("is_blocked") else "commits wait"
+    if volume.get("is_read_only"):
+        meaning = "writes are refused"
     return f"{in_sync} of {len(nodes)} storage nodes in sync, {meaning}"
 
 
@@ -352,10 +476,11 @@ def had_lost_quorum(cluster: LiveState) -> bool:
 
 def format_volume_remarks(cluster: LiveState) -> list[str]:
     failed = cluster.get("failed_node_count")
+    is_clone = cluster.get("is_clone") and "deployment" not in cluster  # Green does get blue's changes.
     remarks = {
         f"✗ {failed} of {AURORA_QUORUM.copies} storage nodes down": failed,
         "✗ unreadable: its encryption key is not available": has_lost_key(cluster),
-        "a clone: it shares the pages that neither side has changed": cluster.get("is_clone"),
+        "a clone: it shares the pages that neither side has changed": is_clone,
     }
     return [remark for remark, applies in remarks.items() if applies]
 
@@ -368,7 +493,7 @@ def format_omitted(state: LiveState) -> str:
 def render_text_map(state: LiveState, cluster: str | None) -> str:
     databases = select_databases(state, cluster)
     parts = [_database_lines(item) for item in databases]
-    if links := [text for text, _ in starmap(format_replication, combinations(databases, 2)) if text]:
+    if links := [format_replication(link) for link in find_replications(databases)]:
         parts.append(links)
     if preamble := format_preamble(state, cluster):
         parts.insert(0, preamble)
@@ -393,7 +518,7 @@ def recent_activity(state: LiveState) -> list[tuple[str, list[str]]]:
 def _database_lines(database: LiveState) -> list[str]:
     instances = database["instances"]
     lines = [
-        *filter(None, [format_location(database)]),
+        *filter(None, [format_subtitle(database)]),
         *(f"{place} is down" for place in format_outages(database)),
         *unique_problems([database, *instances]),
         *(
@@ -401,10 +526,24 @@ def _database_lines(database: LiveState) -> list[str]:
             or ["no instance"]
         ),
         *(f"the {route.label} points to {route.target_text}" for route in endpoint_routes(database)),
+        *proxy_and_storage_lines(database),
         *(volume_lines(database["volume"]) if database.get("volume") else ()),
         *(f"cluster volume: {remark}" for remark in format_volume_remarks(database)),
     ]
     return [format_title(database), *(f"  {line}" for line in lines)]
+
+
+def proxy_and_storage_lines(database: LiveState) -> Iterator[str]:
+    for proxy in list_proxies(database):
+        yield f"the proxy {proxy['id']} has {', '.join(format_proxy_load(proxy))}"
+    if database.get("is_rds"):
+        yield "each server has its own disk"
+    elif database.get("is_beside_rds") and database.get("volume"):
+        yield SHARED_VOLUME_LABEL
+    for link in find_server_replications(database):
+        if is_behind(link):
+            yield f"the disk of {link.target['id']} is behind"
+        yield from filter(None, [describe_unreplicated_writes(link)])
 
 
 def volume_summary(volume: LiveState) -> list[str]:

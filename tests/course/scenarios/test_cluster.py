@@ -219,7 +219,8 @@ def test_query_retries_a_refused_login_except_on_mysql(fakes, engine, seconds):
     assert round(fakes.clock.now) == seconds
 
 
-def test_express_cluster_is_created_without_a_password(fakes):
+def test_express_cluster_is_created_without_a_password_and_gets_its_database_afterwards(fakes):
+    fakes.db.expect('CREATE DATABASE "sales"')
     fakes.clusters.clear()
     fakes.cluster.create(WithExpressConfiguration=True)
-    assert "MasterUserPassword" not in fakes.aws.requests("create_db_cluster")[0]
+    assert {"MasterUserPassword", "DatabaseName"}.isdisjoint(fakes.aws.requests("create_db_cluster")[0])

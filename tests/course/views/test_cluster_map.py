@@ -219,7 +219,7 @@ def test_rds_instance_shows_standby_replica_and_endpoint() -> None:
     texts = svg_texts(svg)
     assert "<g class='al-box al-standby' data-id='standby of sales'" in svg
     assert svg.count("al-box al-replica") == 1  # the replica, and not the standby
-    assert {"standby of sales", "sales endpoint", "○ replica, available"} <= set(texts)
+    assert {"standby of sales", "sales endpoint", "○ replica, read-only"} <= set(texts)
     assert [arrow_targets(svg, "writer"), arrow_targets(svg, "reader")] == [{"sales"}, {"copy"}]
     assert "us-west-2b   standby, available" in repr(render_map(state))
 

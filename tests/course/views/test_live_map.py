@@ -40,7 +40,7 @@ def test_map_continues_after_occasional_failed_updates() -> None:
 def test_lasting_failure_stops_map_and_names_error() -> None:
     (frame,) = frames_until_stopped([])
     assert frame.state == STOPPED
-    assert "an update failed (KeyError: 'databases')" in frame.status_line
+    assert "an update failed (KeyError: 'clusters')" in frame.status_line
 
 
 def test_region_that_does_not_respond_is_reported_without_stopping_the_map() -> None:

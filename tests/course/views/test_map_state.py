@@ -87,7 +87,7 @@ def test_global_database_is_shown_with_both_regions_and_its_endpoint(tmp_path, s
     rendered = draw(tmp_path, "10")
     assert titles(rendered.svg) == ["oregon", "ireland"]
     assert "eu-west-1a" in rendered.svg
-    assert "↑ replication to us-west-2, lag 1.0 s" in rendered.svg
+    assert "replication from ireland to oregon: lag 1.0 s" in rendered.svg
     assert arrow_targets(rendered.svg, "global") == {"ireland-1"}
     assert "the global endpoint points to ireland-1" in rendered.text
 
@@ -151,7 +151,9 @@ def test_undo_is_shown_as_an_undo(tmp_path, states) -> None:
     assert "undoing a cell's last run" in frames[1]["words"]
     assert "down" not in frames[1]["words"]
     assert titles(frames[1]["svg"]) == ["mine"]
-    assert [line.partition(" ")[2] for line in frames[2]["changes"]] == ["The undo has ended."]
+    assert [line.partition(" ")[2] for line in frames[2]["changes"]] == [
+        "The databases are back to where they were before the cell's last run."
+    ]
 
 
 def test_lesson_with_only_a_dsql_cluster_has_a_database(tmp_path, states) -> None:
@@ -187,19 +189,34 @@ def test_secondary_shows_no_lag_while_its_primary_is_unreachable(tmp_path, state
 
     states[""] = region_state(member("oregon", is_region_down=True), member("ireland"))
     oregon, ireland, link = draw(tmp_path, "10").text.split("\n\n")
-    assert link == "no replication: us-west-2 is down"
+    assert link == "no replication from oregon to ireland: us-west-2 is down"
     assert oregon.startswith("cluster oregon: unreachable")
     assert ("lag" in ireland, "may be missing" in ireland) == (False, True)
 
 
-def test_single_rds_instances_leave_the_room_to_the_cluster(tmp_path, states) -> None:
+def test_each_rds_instance_is_drawn_with_its_disk(tmp_path, states) -> None:
     servers = [instance(name, "primary", 0, leads_to=[name]) for name in ("old-rds", "new-rds")]
     states[""] = region_state(cluster(), databases=servers)
     svg = draw(tmp_path, "02").svg
-    assert (svg.count("with its own disk"), "old-rds endpoint" in svg) == (2, False)
+    assert (svg.count("al-disk"), "old-rds endpoint" in svg) == (2, True)
 
 
 def test_newest_clone_is_followed_by_its_source(tmp_path, states) -> None:
     clusters = [cluster(id=name, created_at=day) for name, day in (("blue", "1"), ("other", "2"))]
     states[""] = region_state(*clusters, cluster(id="green", created_at="3", source_cluster="blue"))
     assert titles(draw(tmp_path, "15").svg) == ["green", "blue", "other"]
+
+
+def test_another_lessons_failover_is_not_offered(tmp_path, states) -> None:
+    clusters = [cluster(id="tickets", owner="03"), cluster(id="mine", owner="user")]
+    states[""] = region_state(*clusters, failovers=[{"cluster": "tickets"}, {"cluster": "mine"}])
+    for lesson, offered in (("05", ["mine"]), ("03", ["tickets", "mine"]), ("", ["tickets", "mine"])):
+        state = map_state.fetch_map_state(Home(tmp_path), lesson)
+        assert [item["cluster"] for item in state["failovers"]] == offered
+
+
+def test_log_positions_leave_the_room_to_a_second_database_unless_requested(tmp_path, states) -> None:
+    ProgressLog(Home(tmp_path)).record_pass("04.1")
+    states[""] = region_state(cluster(id="blue", owner="15"), cluster(id="green", owner="15"))
+    assert "VCL" not in draw(tmp_path, "15").svg
+    assert "VCL" in render_map(map_state.fetch_map_state(Home(tmp_path), "15", log_positions=True)).svg

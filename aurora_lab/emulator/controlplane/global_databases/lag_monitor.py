@@ -42,6 +42,7 @@ class GlobalLagMonitor:
         """Each storage server's last known LSN and oldest transaction id."""
         self.lags_ms: dict[str, int] = {}
         """The latest durability lag, by the name of each secondary's Region."""
+        self.blocks_commits = False
 
     def measure_if_due(self, controller: ClusterController, global_database: GlobalDatabase) -> None:
         if monotonic() >= self._next_poll_at:
@@ -84,6 +85,7 @@ class GlobalLagMonitor:
             return
         rpo_seconds = writer["_lab"]["parameters"].get("rds.global_db_rpo")
         block_commits = bool(rpo_seconds and lags_ms) and min(lags_ms) > int(rpo_seconds or 0) * 1000
+        self.blocks_commits = block_commits
         if get_global_plane(controller).set_commits_blocked(block_commits):
             controller.emit_event(
                 f"Commits are blocked, because every secondary cluster lags by more than {rpo_seconds} s "

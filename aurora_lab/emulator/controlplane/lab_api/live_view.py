@@ -20,7 +20,12 @@ from aurora_lab.emulator.controlplane.clusters.replica_lag import get_replica_la
 from aurora_lab.emulator.controlplane.controllers.controller import Controller
 from aurora_lab.emulator.controlplane.controllers.registry import instance_controller
 from aurora_lab.emulator.controlplane.dsql.documents import DSQL_CLUSTER
-from aurora_lab.emulator.controlplane.global_databases.lag_monitor import get_lag_monitor
+from aurora_lab.emulator.controlplane.lab_api.relations import (
+    GreenLags,
+    add_proxies,
+    describe_cluster_relations,
+    measure_green_lags,
+)
 from aurora_lab.emulator.controlplane.lab_api.status import (
     format_server_metrics,
     summarize_clusters,
@@ -32,11 +37,12 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     INSTANCE,
     INSTANCE_SNAPSHOT,
     PROXY,
+    Instance,
+    find_instance,
     instance_server_ports,
 )
 from aurora_lab.emulator.controlplane.security_groups.rules import find_blocked_instances
 from aurora_lab.emulator.controlplane.state.authors import find_owner
-from aurora_lab.emulator.controlplane.state.global_databases import find_global_database
 from aurora_lab.emulator.controlplane.state.outages import is_region_down, is_zone_down_for, zone_outages
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.resource_kinds import ATTRIBUTED_KINDS
@@ -51,6 +57,7 @@ MAX_EVENTS = 8
 MAX_CONNECTIONS = 5
 MAX_RESOURCES_PER_KIND = 10
 OTHER_KINDS: tuple[Kind[Any], ...] = (DSQL_CLUSTER, PROXY, CLUSTER_SNAPSHOT, INSTANCE_SNAPSHOT)
+TRUE_VALUES = ("1", "on", "true")
 MIN_REFRESH_INTERVAL_SECONDS = 0.2
 STALE_AFTER_SECONDS = 1.0
 """After this long without a request, the next request waits for new measurements instead of using old ones."""
@@ -69,6 +76,7 @@ class LiveView:
         self._server_measurements: dict[str, Measurement] = {}
         self._volumes: dict[str, VolumeStatus | None] = {}
         self._idle_since: dict[str, float] = {}
+        self._green_lags: GreenLags = {}
 
     def snapshot(self) -> Document:
         """Return clusters and RDS instances as `LabApi.status` does, without memory use, plus recent activity."""
@@ -82,8 +90,8 @@ class LiveView:
             "runtime": region.runtime.name,
             "scale": region.clock.scale,
             "replica_lag_ms": get_replica_lag_ms(region),
-            "clusters": _add_context(region, CLUSTER, summarize_clusters(region, cached)),
-            "databases": _add_context(region, INSTANCE, summarize_rds_instances(region, cached)),
+            "clusters": self._add_context(CLUSTER, summarize_clusters(region, cached)),
+            "databases": self._add_context(INSTANCE, summarize_rds_instances(region, cached)),
             "resources": _list_other_resources(region),
             # A rollback may begin or end while the documents are read.
             "undone_lesson": undone_lesson or region.regions.first.undone_lesson,
@@ -98,6 +106,37 @@ class LiveView:
                 MAX_CONNECTIONS, lambda name: region.dns_zone.find_record(name) is not None
             ),
         }
+
+    def _add_context(self, kind: Kind[Any], summaries: list[Document]) -> list[Document]:
+        """Add each database's owner, outages and relations to others. Leave out one that has just been deleted."""
+        region = self._region
+        documents = region.store.view(kind)
+        instances = region.store.view(INSTANCE)
+        names = {item.get("DbClusterResourceId", name): name for name, item in documents.items()}
+        blocked = find_blocked_instances(region)
+        summaries = [item for item in summaries if item["id"] in documents]
+        for item in summaries:
+            document = documents[item["id"]]
+            failed_zones = [zone for zone in zone_outages(region) if is_zone_down_for(region, zone, document)]
+            former_source = find_instance(region.store, document["_lab"].get("promoted_from", ""))
+            item.update(
+                region=region.name,
+                owner=find_owner(region.store, kind, item["id"], document),
+                created_at=document.get("ClusterCreateTime") or document.get("InstanceCreateTime", ""),
+                failed_zones=failed_zones,
+                is_region_down=is_region_down(region),
+                is_clone="clone_of" in document["_lab"],
+                source_cluster=names.get(document["_lab"].get("clone_of")),
+                promoted_from=former_source and former_source["DBInstanceIdentifier"],
+            )
+            for instance in item.get("instances", [item]):
+                instance["is_down"] = item["is_region_down"] or instance["az"] in failed_zones
+                instance["is_blocked"] = instance["id"] in blocked
+                instance["is_read_only"] = _has_read_only_parameter(instances.get(instance["id"]))
+            add_proxies(region, document, item)
+            if kind == CLUSTER:
+                item.update(describe_cluster_relations(region, document, item, self._green_lags))
+        return summaries
 
     def _refresh_if_due(self) -> None:
         """Start measuring in the background if that is due. Wait briefly for the result if the values are stale."""
@@ -137,6 +176,7 @@ class LiveView:
                     if server_id in owner.serving_servers() and owner.plane.is_running(server_id):
                         with suppress(ClusterError, ToolError):
                             servers[server_id] = owner.plane.measure(server_id, brief=True)
+            self._green_lags = measure_green_lags(self._region)
         except Exception:
             # A cluster is being created or deleted. The next request measures again.
             log.debug("measuring for the live map failed", exc_info=True)
@@ -147,14 +187,16 @@ class LiveView:
 
 
 def _list_other_resources(region: RegionState) -> list[Document]:
-    """List DSQL clusters, proxies and the snapshots that users take, which have no servers that the map could show."""
+    """List what has no servers for the map to show: DSQL clusters, proxies without a target, and manual snapshots."""
     resources = []
     for kind in OTHER_KINDS:
         rules = ATTRIBUTED_KINDS[kind]
         documents = [
             (key, document)
             for key, document in region.store.view(kind).items()
-            if document.get("SnapshotType") != "automated" and not key.startswith("preupgrade-")
+            if document.get("SnapshotType") != "automated"
+            and not key.startswith("preupgrade-")
+            and not (kind == PROXY and document["_lab"]["target"])
         ]
         resources += [
             {
@@ -169,35 +211,9 @@ def _list_other_resources(region: RegionState) -> list[Document]:
     return resources
 
 
-def _add_context(region: RegionState, kind: Kind[Any], summaries: list[Document]) -> list[Document]:
-    """Add each database's owner, outages and global database. Leave out one that has just been deleted."""
-    documents = region.store.view(kind)
-    names = {item.get("DbClusterResourceId", name): name for name, item in documents.items()}
-    blocked = find_blocked_instances(region)
-    summaries = [item for item in summaries if item["id"] in documents]
-    for item in summaries:
-        document = documents[item["id"]]
-        failed_zones = [zone for zone in zone_outages(region) if is_zone_down_for(region, zone, document)]
-        item.update(
-            region=region.name,
-            owner=find_owner(region.store, kind, item["id"], document),
-            created_at=document.get("ClusterCreateTime") or document.get("InstanceCreateTime", ""),
-            failed_zones=failed_zones,
-            is_region_down=is_region_down(region),
-            is_clone="clone_of" in document["_lab"],
-            source_cluster=names.get(document["_lab"].get("clone_of")),
-        )
-        for instance in item.get("instances", [item]):
-            instance["is_down"] = item["is_region_down"] or instance["az"] in failed_zones
-            instance["is_blocked"] = instance["id"] in blocked
-        if global_database := find_global_database(region, document):
-            item["global"] = {
-                "id": global_database["GlobalClusterIdentifier"],
-                "is_primary": global_database["_lab"]["primary"] == document["DbClusterResourceId"],
-                "leads_to": region.dns_zone.instances(global_database["Endpoint"]),
-                "lag_ms": get_lag_monitor(region, global_database).lags_ms.get(region.name),
-            }
-    return summaries
+def _has_read_only_parameter(instance: Instance | None) -> bool:
+    parameters = instance["_lab"].get("parameters", {}) if instance else {}
+    return str(parameters.get("default_transaction_read_only")).lower() in TRUE_VALUES
 
 
 @dataclass(frozen=True, slots=True)
@@ -212,7 +228,10 @@ class _CachedMetrics:
         self, controller: Controller[Any], server_id: str, identifier: str, is_running: bool, _is_frozen: bool
     ) -> Document:
         measurement = self.servers.get(server_id) or controller.measurements.get(server_id)
-        return format_server_metrics(measurement, is_running, self.open_connections.get(identifier, 0))
+        return {
+            **format_server_metrics(measurement, is_running, self.open_connections.get(identifier, 0)),
+            "is_disconnected": bool(measurement and measurement.stuck),
+        }
 
     def volume_status(self, controller: ClusterController) -> VolumeStatus | None:
         return self.volumes.get(controller.resource_id)

@@ -363,6 +363,15 @@ class ProxyController(ReconcilingComponent):
 
     # Metrics and logs.
 
+    def count_clients(self, proxy: Proxy) -> int:
+        listener = self._listener
+        endpoints = (proxy, *additional_endpoints(self.region, proxy))
+        return sum(listener.count_clients(item["Endpoint"]) for item in endpoints) if listener else 0
+
+    def find_pool(self, proxy: Proxy) -> ConnectionPool | None:
+        """Return a proxy's pool, or None if it hasn't been needed yet."""
+        return self._pools.get(proxy_resource_id(proxy))
+
     def _append_log_line(self, proxy_name: str, line: str) -> None:
         self._log_lines.append((proxy_name, int(datetime.now(UTC).timestamp() * 1000), line))
 
@@ -370,12 +379,9 @@ class ProxyController(ReconcilingComponent):
         from aurora_lab.emulator.controlplane.proxies.pool import PoolMetrics  # noqa: PLC0415 - imported lazily, like the listener
 
         pool = self._get_pool(proxy)
-        listener = self._listener
         pool_metrics, pool.metrics = pool.metrics, PoolMetrics()
-        endpoints = (proxy, *additional_endpoints(self.region, proxy))
-        clients = sum(listener.count_clients(item["Endpoint"]) for item in endpoints) if listener else 0
         values: dict[str, Any] = {
-            "ClientConnections": clients,
+            "ClientConnections": self.count_clients(proxy),
             "DatabaseConnections": pool.open_count,
             "DatabaseConnectionsCurrentlyBorrowed": pool.borrowed_count,
             "DatabaseConnectionsCurrentlySessionPinned": pool.pinned_count,

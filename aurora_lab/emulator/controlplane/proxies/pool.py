@@ -78,6 +78,7 @@ class ConnectionPool:
         self._last_failure = ""
         self.open_count = 0
         """The number of connections, including those that are being opened."""
+        self.open_by_address: Counter[Address] = Counter()
         self.pinned_count = 0
         self.metrics = PoolMetrics()
 
@@ -156,8 +157,7 @@ class ConnectionPool:
         """Close a connection, which makes room for a waiting client."""
         if server in self._idle:
             self._idle.remove(server)
-        server.close()
-        self.open_count -= 1
+        self._close_connection(server)
         if self._queue:
             self._open_needed_connections()
 
@@ -174,6 +174,11 @@ class ConnectionPool:
         """Close the idle connections. The others are closed when they are released."""
         for server in tuple(self._idle):
             self.discard(server)
+
+    def _close_connection(self, server: PooledConnection) -> None:
+        server.close()
+        self.open_count -= 1
+        self.open_by_address[server.address] -= 1
 
     def _is_reusable(self, server: PooledConnection, config: PoolConfig) -> bool:
         return server.init_query == config.init_query and server.address in self._get_addresses(
@@ -205,8 +210,7 @@ class ConnectionPool:
             if self._connecting[pool_key]:
                 continue
             if self.open_count >= config.max_connections and self._idle:
-                self._idle.pop(0).close()
-                self.open_count -= 1
+                self._close_connection(self._idle.pop(0))
             if self.open_count >= config.max_connections:
                 return
             self.open_count += 1
@@ -228,6 +232,7 @@ class ConnectionPool:
         self._connecting[pool_key] -= 1
         if isinstance(result, PooledConnection):
             self._last_failure = ""
+            self.open_by_address[result.address] += 1
             result.attach(self.loop, self.discard)
             self.release(result)
             if self._queue:

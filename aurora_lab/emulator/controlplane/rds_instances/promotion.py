@@ -13,6 +13,7 @@ from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
 def promote_read_replica(controller: RdsInstanceController, replica: Instance) -> None:
     """Promote a read replica to a standalone instance. It gets its own controller, which restarts it."""
     plane_id = replica["DbiResourceId"]
+    source = controller.replica_source(replica)
     controller.release_server(active_server_id(replica))
     new_plane = controller.region.build_data_plane(plane_id)
     assert isinstance(new_plane, RdsInstancePlane)
@@ -20,6 +21,8 @@ def promote_read_replica(controller: RdsInstanceController, replica: Instance) -
 
     def mark_promoted(document: Instance) -> None:
         document.pop("ReadReplicaSourceDBInstanceIdentifier", None)
+        if source is not None:
+            document["_lab"]["promoted_from"] = source["DbiResourceId"]
         document["_lab"].update({"plane": plane_id, "promote": False, "follows": None, "restart": False})
         complete_transition(document, "rebooting")
 

@@ -114,6 +114,14 @@ def reconcile_replica_cluster(controller: ClusterController, cluster: Cluster) -
         return True
 
 
+def lag_behind_source_ms(controller: ClusterController, lsn: int) -> float | None:
+    """Return how long ago the source was first seen beyond an instance's LSN, or None if it hasn't been seen."""
+    replication = _replications.get(controller)
+    if replication is None or replication.source_history.last_sample is None:
+        return None
+    return replication.source_history.lag_ms(lsn)
+
+
 def _abandon_creation(controller: ClusterController, cluster: Cluster, error: Exception) -> None:
     """Mark the cluster as failed, and unlink it, so that the source keeps no WAL for it and can be deleted."""
     _remove_storage(controller, cluster)
@@ -298,6 +306,7 @@ def _finish_promotion(controller: ClusterController, cluster: Cluster) -> bool:
         return False
 
     def mark_standalone(item: Cluster) -> None:
+        item["_lab"]["promoted_from"] = item["_lab"]["replica"]["source"]
         _unlink(item)
         complete_transition(item)
 

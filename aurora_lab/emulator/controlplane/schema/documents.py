@@ -111,6 +111,8 @@ class ClusterPrivate(_GlobalField, _RotationFields, total=False):
     """A pending move: the subnet group and security groups in the VPC, or nothing for a move out of it."""
     replica: Document
     """For an Aurora read replica, its link to an RDS instance (`replica_clusters/steps.py`)."""
+    promoted_from: str
+    """The resource id of the RDS instance whose Aurora read replica it once was."""
     restore: Document
     """The source that the volume is restored from."""
     clone_of: str
@@ -214,6 +216,8 @@ class InstancePrivate(_RotationFields, total=False):
     """For a read replica, the source's server that it was last repointed to."""
     promote: Any
     """For a read replica, set when its promotion has been requested."""
+    promoted_from: str
+    """The resource id of the instance whose read replica it once was."""
     stale_slot: bool
     """Whether the replication slot of a former Aurora read replica still has to be dropped."""
     recoverable_until: str
