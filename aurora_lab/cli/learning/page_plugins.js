@@ -36,7 +36,7 @@
 
   // Points and the console share one side as tabs. A third column would leave the notebook no room.
   function placeBeside(app, widget) {
-    const other = [...app.shell.widgets("main")].find(({ id }) => /^aurora-lab-(console|points)/.test(id));
+    const other = [...app.shell.widgets("main")].find(({ id, isVisible }) => isVisible && /^aurora-lab-(console|points)/.test(id));
     return other ? { mode: "tab-after", ref: other.id } : { mode: "split-right", ref: widget?.id };
   }
 
@@ -173,12 +173,15 @@
         if (!panel) {
           panel = createPanel(page);
           tracker.add(panel);
+        } else if (page) {
+          panel.node.querySelector("iframe").src = address(page);
+        }
+        // It is new, or side_map.js may have moved it behind a notebook.
+        if (!panel.isVisible) {
           const current = app.shell.currentWidget;
           // Without the file browser, both halves are wide enough on a laptop.
           if (!restoring && current?.node.clientWidth < MIN_SPLIT_WIDTH) app.shell.collapseLeft?.();
           app.shell.add(panel, "main", { ...placeBeside(app, current), activate: false });
-        } else if (page) {
-          panel.node.querySelector("iframe").src = address(page);
         }
         // The keyboard stays in the notebook, so that Shift+Enter runs the next cell.
         if (!restoring && !panel.isVisible) app.shell.activateById(panel.id);

@@ -5,6 +5,7 @@ import liveMap from "./live_map.js";
 
 const ID = "aurora-lab-side-map";
 const CLOSED_KEY = "aurora-lab:side-map-closed";
+const CONSOLE_ID = "aurora-lab-console";
 const OPEN_MAP = "aurora-lab:open-map";
 // In a narrower window, the lessons' code wouldn't fit beside the map. side_map.css has the map's own width.
 const WIDE_WINDOW = matchMedia("(min-width: 1280px)");
@@ -176,6 +177,12 @@ export async function createPlugins(library) {
       document.body.toggleAttribute("data-aurora-lab-side-map", wasVisible);
     }
 
+    // A console that was opened for one lesson would keep the map closed in all that follow.
+    function moveConsoleBehindNotebook() {
+      const tab = [...shell.widgets("main")].find((widget) => widget.id === CONSOLE_ID && isBesideNotebook(widget));
+      if (tab) shell.add(tab, "main", { mode: "tab-before", ref: notebook.id, activate: false });
+    }
+
     // Switching to a terminal or the home page doesn't change the map's lesson.
     async function onCurrentChanged() {
       const widget = shell.currentWidget;
@@ -184,8 +191,10 @@ export async function createPlugins(library) {
       const lesson = lessonOf(widget);
       widget.sessionContext.statusChanged.connect(onKernelStatus);
       if (widget !== notebook && LESSONS_WITHOUT_MAP.includes(lesson) && !panel.isVisible) shell.collapseLeft();
+      const isNextLesson = lesson && lessonOf(notebook) && lesson !== lessonOf(notebook);
       notebook = widget;
       poller.follow(lesson);
+      if (isNextLesson && !isClosed && mayOpen()) moveConsoleBehindNotebook();
       if (lesson) openIfWanted();
       onLayoutChanged();
     }

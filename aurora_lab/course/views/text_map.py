@@ -345,7 +345,7 @@ def instance_lines(item: LiveState) -> list[str]:
     """
     status = ", ".join(filter(None, [item["role"], instance_status(item), item.get("access")]))
     if item["role"] == STANDBY:
-        return [status, "no clients"]
+        return [status]
     return [status, format_tier_and_class(item), item.get("note", format_connections_and_lag(item))]
 
 

@@ -6,10 +6,11 @@ import json
 import re
 import urllib.request
 from typing import Any
+from urllib.parse import parse_qs, urlsplit
 
 import pytest
 from axe_playwright_python.base import AXE_SCRIPT
-from playwright.sync_api import Page, expect
+from playwright.sync_api import Page, Route, expect
 
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.lesson_source import strip_solution_markers
@@ -125,3 +126,36 @@ def test_map_stays_in_view_through_lesson_01_with_shift_enter_alone() -> None:
             assert active.locator(".cm-scroller").evaluate("node => node.clientWidth") >= 92 * 8
             assert find_violations_in_both_themes(page) == []
             assert_map_stays_closed(page, url)
+
+
+def test_replay_stays_with_its_lesson_and_the_console_makes_room_for_the_next() -> None:
+    replay = {"key": "k", "version": "1", "title": "Step through the failover", "html": "<input type=radio>"}
+
+    def send_frame(route: Route) -> None:
+        lesson = parse_qs(urlsplit(route.request.url).query).get("lesson", [""])[0]
+        frame = {"svg": f"<p>map of {lesson}</p>", "words": "", "state": "live", "note": ""}
+        route.fulfill(
+            json={**frame, "changes": [], "activity": [], "failover": replay if lesson == "01" else {}}
+        )
+
+    require_chromium()
+    with serve_lesson("01") as url, open_browser_page(url) as page:
+        page.route("**/aurora-lab/map?*", send_frame)
+        page.set_viewport_size(LAPTOP)
+        panel = page.locator(SIDE_MAP)
+        panel.get_by_text(replay["title"]).click()
+        expect(panel.get_by_role("radio")).to_be_visible()
+        page.locator(".jp-SideBar [data-id=filebrowser]").click()
+        page.locator(".jp-DirListing-item", has_text="03_").first.dblclick()
+        expect(panel).to_contain_text("map of 03")
+        expect(panel.get_by_role("radio")).to_have_count(0)
+
+        page.get_by_role("button", name="Console", exact=True).click()
+        expect(panel).to_be_hidden()
+        page.locator(".jp-SideBar [data-id=filebrowser]").click()
+        page.locator(".jp-DirListing-item", has_text="02_").first.dblclick()
+        panes = page.locator("#jp-main-dock-panel .lm-TabBar")
+        expect(panes).to_have_count(1)
+        expect(panel.get_by_text("map of 02")).to_be_visible()
+        page.get_by_role("button", name="Console", exact=True).click()
+        expect(panes).to_have_count(2)

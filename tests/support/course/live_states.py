@@ -5,6 +5,11 @@ from __future__ import annotations
 import xml.etree.ElementTree as ET
 from typing import Any
 
+from aurora_lab.common.home import Home
+from aurora_lab.course.views.cluster_map import render_map
+from aurora_lab.emulator.client import client
+from support.waiting import eventually
+
 ZONES = ["us-west-2a", "us-west-2b", "us-west-2c"]
 SVG = "{http://www.w3.org/2000/svg}"
 
@@ -50,6 +55,11 @@ def region_state(*clusters: dict[str, Any], **overrides: Any) -> dict[str, Any]:
         **{"clusters": list(clusters), "databases": [], "events": [], "connections": []},
         **overrides,
     }
+
+
+def wait_for_map_text(home: Home, text: str) -> None:
+    """Wait until the map of a running region says `text` in words."""
+    eventually(lambda: text in render_map(client.fetch_live_state(home)).text, f"the map says {text!r}")
 
 
 def svg_texts(svg: str) -> list[str]:

@@ -14,6 +14,7 @@ from aurora_lab.emulator.dataplane.logical_replication import (
     SCHEMA_FINGERPRINT_SQL,
     VIEWS_FINGERPRINT_SQL,
 )
+from support.course.live_states import wait_for_map_text
 from support.live.proxies import temporary_proxy
 from support.live.region import (
     LocalRegion,
@@ -157,6 +158,7 @@ def test_proxy_routes_to_green_cluster_after_switchover(region: LocalRegion) -> 
     with temporary_proxy(region, DBClusterIdentifiers=[name]) as proxy_endpoint:
         identifier = create_deployment(region, name)
         assert wait_while_status(region, identifier, "PROVISIONING")["Status"] == "AVAILABLE"
+        wait_for_map_text(region.home, f"\nreplication from {name} to {name}-green-")
         before = region.describe_cluster(name)["DbClusterResourceId"]
         region.rds.switchover_blue_green_deployment(BlueGreenDeploymentIdentifier=identifier)
         assert (
@@ -171,6 +173,8 @@ def test_proxy_routes_to_green_cluster_after_switchover(region: LocalRegion) -> 
             lambda: not region.connection_error(proxy_endpoint), "the proxy routes to the green cluster"
         )
         region.query(proxy_endpoint, "CREATE TABLE written (n int)")  # The blue cluster is read-only.
+        wait_for_map_text(region.home, f"{name}-old1: available\n  blue (former production)")
+        wait_for_map_text(region.home, "in sync, writes are refused")
     delete_deployment(region, identifier)
 
 

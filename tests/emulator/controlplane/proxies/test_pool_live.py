@@ -9,6 +9,7 @@ import psycopg
 import pytest
 
 from aurora_lab.emulator.client.client import endpoint_ip_addresses
+from support.course.live_states import wait_for_map_text
 from support.live.proxies import PROXY_NETWORK_PARAMS, backend_pid, temporary_proxy
 from support.live.rds_instances import create_rds_instance, wait_for_instance
 from support.live.region import (
@@ -58,6 +59,9 @@ def test_proxy_rejects_bad_logins_and_shares_connections_until_pinned(
         return str(events[-1]["message"]) if events else ""
 
     assert "SQL changed session settings" in last_log_message()
+    wait_for_map_text(
+        region.home, f"the proxy {host.partition('.')[0]} has 5 clients, 2 DB connections, 1 pinned"
+    )
     for client in clients:
         client.close()
 

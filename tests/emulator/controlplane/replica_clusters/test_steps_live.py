@@ -12,6 +12,7 @@ from aurora_lab.course.views.text_map import format_cluster_status
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.replica_clusters.steps import LAG_METRIC, PROMOTED_MESSAGE
 from aurora_lab.emulator.dataplane.rds_replication import SLOT_NAME
+from support.course.live_states import wait_for_map_text
 from support.live.rds_instances import (
     admin_query,
     az_outage,
@@ -96,6 +97,7 @@ def test_replica_is_read_only_survives_a_crash_and_has_every_row_after_promotion
     assert slots(region, old_host) == [True]
     on_map = next(item for item in client.region_status(region.home)["clusters"] if item["id"] == name)
     assert format_cluster_status(on_map) == f"available, read replica of {source}"
+    wait_for_map_text(region.home, f"\nreplication from {source} to {name}: caught up")
     assert count_rows(region, new_host) == 100
     with pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
         region.query(new_host, ADD_ROWS_SQL)
@@ -112,6 +114,7 @@ def test_replica_is_read_only_survives_a_crash_and_has_every_row_after_promotion
         connection.commit()
     region.rds.promote_read_replica_db_cluster(DBClusterIdentifier=name)
     wait_for_promotion(region, name)
+    wait_for_map_text(region.home, f"no replication from {source} to {name}: {name} was promoted")
     assert count_rows(region, new_host) == 100_000
     region.query(new_host, ADD_ROWS_SQL)
     ((instance, standbys),) = region.query(
