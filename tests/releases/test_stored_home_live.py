@@ -83,6 +83,14 @@ def test_old_cluster_gets_aurora_functions_added_since_its_release(region: Local
     )
     sql = "SELECT nodes FROM aurora_show_volume_status(), aurora_stat_database() WHERE datname = 'shop'"
     assert region.query(endpoint, sql, dbname="shop") == [(6,)]
+    eventually(
+        lambda: region.query(
+            endpoint, "SELECT FROM pg_proc WHERE proname = 'lab_refuse_on_aurora'", dbname="shop"
+        ),
+        "the writer has Aurora's refusals",
+    )
+    with pytest.raises(psycopg.errors.FeatureNotSupported):
+        region.query(endpoint, "SELECT * FROM pg_stat_wal_receiver", dbname="shop")
     region.query(endpoint, "SELECT aurora_inject_disk_failure(100, 0, false, 1)", dbname="shop")
     assert "A query has injected a failure into storage node a1: 100 % for 1 s." in region.event_messages(
         "full"
