@@ -34,7 +34,8 @@ print("FOUND", "create-db" + "-cluster" in repr(texts))
 
 
 def fill_in_answer(cell: Any, answer: str) -> None:
-    notebooks.set_checkpoint_answer(cell, notebooks.cell_mark(cell)["exercise"], answer)
+    if (mark := notebooks.cell_mark(cell))["role"] == "answer":
+        notebooks.set_checkpoint_answer(cell, mark["exercise"], answer)
 
 
 def write_submission(
