@@ -62,6 +62,7 @@ def test_generate_assignment_strips_solutions_and_keeps_graded_cells(tmp_path: P
         assert all(cell.metadata.nbgrader.checksum for cell in graded)
 
 
+@pytest.mark.extended
 def test_autograde_does_not_credit_clusters_of_previous_learner(tmp_path: Path) -> None:
     solved = PLACES.source_path("00").with_suffix(".ipynb")
     (tmp_path / "source" / "lessons").mkdir(parents=True)

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import importlib.util
+import os
 import re
 import shutil
+import subprocess
 import tomllib
 from collections.abc import Iterator
 from contextlib import closing, suppress
@@ -12,6 +14,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 from types import ModuleType
 from typing import Any
+from unittest.mock import Mock
 
 import psutil
 import psycopg
@@ -20,6 +23,7 @@ import pytest
 from aurora_lab.common.home import Home
 from aurora_lab.common.ports import find_free_port
 from aurora_lab.emulator.client import client
+from aurora_lab.emulator.runtime.binaries import find_binaries
 from aurora_lab.testing.cluster import ProgramCluster
 from support import ROOT
 from support.live.region import make_short_temp_folder, template_folder
@@ -139,6 +143,56 @@ def test_names_that_the_api_refuses_get_the_master_users_privileges(
 def test_database_is_named_after_the_user_by_default(entrypoint: ModuleType, variables, database) -> None:
     login = entrypoint.cluster_from_environment(None, LOGIN | variables).login
     assert (login.user, login.password, login.database) == ("shop", "test", database)
+
+
+@pytest.mark.essential
+def test_parameters_are_read_except_those_that_aurora_fixes(entrypoint: ModuleType) -> None:
+    arguments = ["-c", "fsync=off", "-c", "full_page_writes=off", "-c", "search_path=a=b"]
+    assert entrypoint.parse_parameters(arguments) == {"search_path": "a=b"}
+    assert entrypoint.parse_parameters(["postgres", *arguments]) == {"search_path": "a=b"}
+
+
+@pytest.mark.essential
+def test_password_file_is_escaped_and_private(entrypoint: ModuleType, tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(entrypoint, "PASSWORD_FILE", file := tmp_path / "pgpass")
+    entrypoint.write_password_file(entrypoint.Login("shop", r"a:b\c"))
+    assert (file.read_text(), file.stat().st_mode & 0o777) == ("*:*:*:*:a\\:b\\\\c\n", 0o600)
+
+
+@pytest.mark.essential
+def test_cluster_is_initialized_again_only_after_a_failed_script(
+    entrypoint: ModuleType, tmp_path: Path, monkeypatch
+) -> None:
+    clusters, steps = [], []
+    cluster = Mock(home=Home(tmp_path), delete=clusters.clear)
+    cluster.name = "till"
+    cluster.rds.describe_db_clusters.return_value = {"DBClusters": clusters}
+
+    def create(*_):
+        assert not clusters
+        clusters.append({"DBClusterIdentifier": "till"})
+        steps.append("created")
+
+    monkeypatch.setattr(entrypoint, "create_cluster", create)
+    monkeypatch.setattr(entrypoint, "run_init_scripts", Mock(side_effect=[OSError, None]))
+    with pytest.raises(OSError):
+        entrypoint.initialize_once(cluster, {}, True)
+    for _ in range(2):
+        entrypoint.initialize_once(cluster, {}, True)
+    assert (steps, entrypoint.run_init_scripts.call_count) == (["created", "created"], 2)
+
+
+def test_init_script_runs_as_the_user_and_its_sql_error_is_raised(
+    entrypoint: ModuleType, cluster: ProgramCluster, tmp_path: Path, monkeypatch
+) -> None:
+    monkeypatch.setattr(entrypoint, "INIT_FOLDER", tmp_path)
+    monkeypatch.setenv("PATH", f"{find_binaries().folder}{os.pathsep}{os.environ['PATH']}")
+    (tmp_path / "1.sql").write_text(
+        "CREATE TABLE seen AS SELECT current_user; SELECT 1 / 0; DROP TABLE seen;"
+    )
+    with pytest.raises(subprocess.CalledProcessError):
+        entrypoint.run_init_scripts(cluster)
+    assert query_one(entrypoint.WRITER_PORT, "SELECT * FROM seen") == ("shop",)
 
 
 @pytest.mark.essential

@@ -63,3 +63,9 @@ def test_block_without_end_comment_does_not_swallow_next_block() -> None:
 
 def test_placeholder_is_the_one_that_lessons_are_built_with() -> None:
     assert PLACEHOLDER.fullmatch(strip_solution(f"{SOLUTION_BEGIN}\nrds.first()\n{SOLUTION_END}"))
+
+
+def test_third_calls_follow_the_second_and_keep_the_learners_code() -> None:
+    earlier = f"{PYTHON}\n\n{block('rds.second()')}"
+    inserted = insert_calls(f"{earlier}\nlab.map()", "First", {"boto3": "rds.third()"}, "boto3")
+    assert inserted.source == f"{earlier}\n\n{block('rds.third()')}\nlab.map()"

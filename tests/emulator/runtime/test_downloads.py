@@ -25,15 +25,25 @@ def run(script: str, packages: Path) -> str:
     return downloads.run_download(["sh", "-c", script], "a server", staging, folder, {"FOLDER": str(folder)})
 
 
-@pytest.mark.parametrize("place", ["$FOLDER", "$TMPDIR"])
-def test_steady_download_outlasts_the_timeout(
+@pytest.mark.essential
+@pytest.mark.parametrize("place", ["folder", "TMPDIR"])
+def test_bytes_that_arrive_count_as_progress(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, place: str
 ) -> None:
-    monkeypatch.setattr(downloads, "STALL_SECONDS", 0.4)
-    assert (
-        run(f'for _ in $(seq 40); do echo >>"{place}/file"; sleep 0.02; done; echo done', tmp_path)
-        == "done\n"
-    )
+    folders = {"folder": downloads.download_folder(tmp_path / "server-1"), "TMPDIR": tmp_path / "staging/tmp"}
+    seen = []
+
+    def expired(_timeout: object, progress: object) -> bool:
+        seen.append(progress)
+        if len(seen) <= 4:
+            (folders[place] / f"part-{len(seen)}").write_bytes(b"1")
+        else:
+            (tmp_path / "staging/done").touch()
+        return False
+
+    monkeypatch.setattr(downloads.StallTimeout, "expired", expired)
+    assert run("until [ -e done ]; do sleep 0.01; done; echo done", tmp_path) == "done\n"
+    assert len(set(seen[:5])) == 5
 
 
 def test_stalled_download_is_killed(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
