@@ -85,7 +85,7 @@ def test_old_cluster_gets_aurora_functions_added_since_its_release(region: Local
     assert region.query(endpoint, sql, dbname="shop") == [(6,)]
     eventually(
         lambda: region.query(
-            endpoint, "SELECT FROM pg_proc WHERE proname = 'lab_refuse_on_aurora'", dbname="shop"
+            endpoint, "SELECT 1 FROM pg_proc WHERE proname = 'lab_refuse_on_aurora'", dbname="shop"
         ),
         "the writer has Aurora's refusals",
     )
