@@ -68,6 +68,13 @@ def test_psql_gets_a_token_where_there_is_no_password(run_cli, started, argument
     assert "/us-west-2/" in parse_qs(signed)["X-Amz-Credential"][0]
 
 
+@pytest.mark.parametrize(("options", "database"), [("", "orders"), ("-d other", "other")])
+def test_psql_opens_the_initial_database_unless_another_is_named(run_cli, region, started, options, database):
+    region.clusters = [cluster_status("shop", instance_status("shop-1", "writer"), database="orders")]
+    assert run_cli("psql", "shop", *options.split()).exit_code == 0
+    assert started.arguments[-2:] == ["-d", database]
+
+
 @pytest.mark.parametrize("arguments", ["abc abc", "iam", "locked", "shop"])
 def test_other_users_of_psql_are_asked_for_their_password(run_cli, started, arguments):
     assert run_cli("psql", *arguments.split(), "--username=ann").exit_code == 0

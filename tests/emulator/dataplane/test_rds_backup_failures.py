@@ -59,6 +59,12 @@ def kill_primary(plane: Any) -> None:
     plane.servers.sessions.answers = {"": NotReachableError()}
 
 
+def test_standby_releases_the_wal_that_is_archived(plane: Any, archiver: RdsWalArchiver) -> None:
+    add_instance(plane.servers, "two", standby=True)
+    archiver.reconcile("one", 0.0, ["two"])
+    assert archiver._slot_lsns == {"one": 3 * MB, "two": 3 * MB}
+
+
 def test_dead_primarys_wal_is_read_from_its_files(plane: Any, archiver: RdsWalArchiver) -> None:
     kill_primary(plane)
     archiver.archive_and_flush("ONE")

@@ -60,6 +60,7 @@ def authority(tmp_path_factory: pytest.TempPathFactory) -> CertificateAuthority:
     return authority
 
 
+@pytest.mark.essential
 @pytest.mark.parametrize("label", ["", "cluster-", "cluster-ro-", "cluster-custom-", "proxy-"])
 def test_server_certificate_matches_every_endpoint_kind_but_no_other_domain(
     authority: CertificateAuthority, label: str
@@ -251,6 +252,7 @@ def test_ca_is_valid_for_40_years(authority: CertificateAuthority) -> None:
     assert ca.not_valid_after_utc.year - ca.not_valid_before_utc.year in (39, 40)
 
 
+@pytest.mark.essential
 def test_ensure_in_subprocess_creates_certificates_once_and_reports_failure(tmp_path: Path) -> None:
     authority = CertificateAuthority(
         tmp_path / "certificates", DNS_ID, REGION, extra_names=("*.also.example",)

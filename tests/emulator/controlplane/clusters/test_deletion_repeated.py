@@ -46,6 +46,18 @@ def test_deleting_instance_twice_fails_with_already_being_deleted(region: FakeRe
         assert caught.value.code == "InvalidDBInstanceState"
 
 
+def test_cluster_that_is_being_created_can_be_deleted_only_without_a_final_snapshot(
+    region: FakeRegion,
+) -> None:
+    region.stop_controllers()
+    login = {"MasterUsername": "teacher", "MasterUserPassword": "correct-horse-9"}
+    region.rds("CreateDBCluster", DBClusterIdentifier="shop", Engine="aurora-postgresql", **login)
+    with pytest.raises(AwsError, match="is not currently in the available state: it is creating"):
+        region.rds("DeleteDBCluster", DBClusterIdentifier="shop", FinalDBSnapshotIdentifier="last")
+    region.rds("DeleteDBCluster", DBClusterIdentifier="shop", SkipFinalSnapshot=True)
+    assert region.describe_cluster("shop")["Status"] == "deleting"
+
+
 @pytest.mark.usefixtures("blocked_deletions")
 def test_final_snapshot_of_deleting_cluster_is_rejected(region: FakeRegion) -> None:
     region.create_cluster("shop", instances=0)

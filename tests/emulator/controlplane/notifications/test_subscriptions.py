@@ -174,7 +174,7 @@ def test_subscription_receives_only_matching_events_while_enabled(served_region:
 def test_failover_subscription_receives_started_and_completed_events(served_region: ServedRegion) -> None:
     served_region.region.create_cluster("shop", instances=2)
     topic, queue = served_region.create_subscribed_topic("failovers")
-    params = {"SourceType": "db-cluster", "SourceIds": ["shop"], "EventCategories": ["failover"]}
+    params = {"SourceType": "db-cluster", "SourceIds": ["shop"], "EventCategories": ["failover", "deletion"]}
     served_region.rds.create_event_subscription(SubscriptionName="failovers", SnsTopicArn=topic, **params)
     served_region.rds.failover_db_cluster(DBClusterIdentifier="shop")
     greeting, *notifications = served_region.receive_messages(queue, 3)

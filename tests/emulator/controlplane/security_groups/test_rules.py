@@ -10,6 +10,7 @@ import pytest
 from aurora_lab.emulator.controlplane.security_groups.rules import (
     USER_PROGRAMS,
     find_blocked_instances,
+    instance_blocked_reason,
     port_blocked_reason,
 )
 from aurora_lab.emulator.controlplane.simple_resources.subnets import DEFAULT_SECURITY_GROUP
@@ -69,6 +70,14 @@ def test_explanation_names_existing_rule_and_missing_one(shop: Shop) -> None:
     assert f"--group-id {group} --protocol tcp --port {shop.port} --cidr 10.20.0.0/16`" in shop.problem()
     shop.attach_group("10.20.0.0/16", port=3306)
     assert "allowed only on port 3306." in shop.problem()
+
+
+def test_rule_must_name_the_port_of_the_database(shop: Shop) -> None:
+    group = shop.attach_group("10.20.0.0/16", port=6543)
+    instance = {"DBClusterIdentifier": "shop", "Endpoint": {"Port": 6543}}
+    assert instance_blocked_reason(shop.served.region, instance) == ""
+    instance["Endpoint"]["Port"] = 3306
+    assert f"{group} --protocol tcp --port 3306" in instance_blocked_reason(shop.served.region, instance)
 
 
 def test_programs_have_the_groups_of_running_ec2_instances(shop: Shop) -> None:
