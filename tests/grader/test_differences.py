@@ -59,6 +59,7 @@ def run(client, source):
     return reply["content"]["status"], format_outputs(outputs)
 
 
+@pytest.mark.timeout(900)  # It starts the AWS CLI about thirty times.
 @pytest.mark.extended
 def test_idioms_do_the_same_in_both_kernels(shared_fork_server, tmp_path):
     lesson = load_lesson(PLACES.checks_path("00"))
