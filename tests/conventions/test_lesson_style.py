@@ -25,8 +25,6 @@ OLD_METHOD = re.compile(
     rf"\.(?:{'|'.join(RENAMED_METHODS.keys() - {'add', 'remove'})}|wait_for|later|mend)\("
 )
 LAST_BASIC_LESSON = "09"
-FINALES = {"05": "05.11", "19": "19.8"}
-"""Each comes before the deletion, whose id is lower. Ids can't be swapped, because stored notebooks have them."""
 
 pytestmark = pytest.mark.parametrize("number", PLACES.lesson_numbers())
 
@@ -43,14 +41,10 @@ def read_code(number: str, *, with_extras: bool) -> str:
     return "\n".join(cells)
 
 
-def test_exercises_are_in_order_and_their_minutes_fit_the_lesson(number: str) -> None:
+def test_exercises_have_minutes_that_fit_the_lesson(number: str) -> None:
     source, lesson = load_source(number), load_lesson(PLACES.checks_path(number))
     steps = list(read_steps(source, lesson))
-    expected = list(lesson.exercises)
-    if number in FINALES:
-        index = expected.index(FINALES[number])
-        expected.insert(index - 1, expected.pop(index))
-    assert [step.exercise.id for step in steps] == expected, "Each check needs its cells, in the same order."
+    assert {step.exercise.id for step in steps} == set(lesson.exercises), "Each check needs its cells."
     for step in steps:
         assert step.minutes, (
             f"Add {step.exercise.id} to the table of minutes in the lesson's instructor cell."

@@ -132,6 +132,10 @@ def write_kit(
         if workshop and not slot:
             reason = "doesn't fit, so it is homework" if number in workshop.lessons else "isn't on the agenda"
             warn(f"Lesson {number} {reason}. The kit still has its slides and notes.")
+        if slot and (
+            untimed := [step.exercise.id for step in read_steps(source, lesson) if not step.minutes]
+        ):
+            warn(f"The agenda has no time for {', '.join(untimed)}. Complete the lesson's table of minutes.")
         notes = MARKDOWN.render(format_instructor_notes(source, lesson, slot, begins))
         pages[f"{number}_slides.html"] = _render_page(
             "slides.html", title, render_slides(source, lesson, skipped)

@@ -6,6 +6,7 @@ import re
 from collections import Counter
 from collections.abc import Iterator
 
+from aurora_lab.cli.authoring.outline import read_minutes
 from aurora_lab.course.exercises import Exercise, Lesson
 from aurora_lab.course.facts import load_facts
 from aurora_lab.course.formats.lesson_source import (
@@ -49,6 +50,7 @@ def lint_lesson(source: LessonSource, lesson: Lesson) -> list[str]:
         *_lint_real_aws_cells(source),
         *_lint_exercise_cells(source, lesson),
         *_lint_structure(source),
+        *_lint_minutes(source, lesson),
     ]
     problems = [f"{name}: {problem}" for problem in in_file]
     for number, cell in enumerate(source.cells, start=1):
@@ -68,6 +70,13 @@ def _lint_front_matter(front: FrontMatter) -> Iterator[str]:
         yield "the front matter names no objective."
     if not front.when_late.strip():
         yield "the front matter does not say what to leave out when late."
+
+
+def _lint_minutes(source: LessonSource, lesson: Lesson) -> Iterator[str]:
+    minutes = read_minutes(source)
+    for exercise in lesson.exercises:
+        if minutes and not minutes.get(exercise):
+            yield f"{exercise} has no time on the agenda. Add it to the table of minutes in the instructor cell."
 
 
 def _lint_cell(cell: SourceCell) -> Iterator[str]:

@@ -96,7 +96,7 @@ def plan_replay(
         if cell.role in (GIVEN, "answer")
     ]
     if only_needed and not paths.edition:  # `needs` is written for the current edition
-        replayed = list(_skip_sections(replayed, _needed_sections(lesson, exercise)))
+        replayed = list(_skip_sections(replayed, _needed_sections(lesson, list(sections)[1:], exercise)))
     earlier_answers = {cell.exercise: cell.source for cell in cells[:end] if cell.role == "answer"}
     if learner_notebook:
         return Replay(exercise, replayed, earlier_answers, [])
@@ -191,10 +191,12 @@ def _find_stop(cells: Sequence[ReplayCell], exercise: str, stop: Stop) -> int:
             return next(index for index in own if cells[index].role == "answer")
 
 
-def _needed_sections(lesson: Lesson, exercise: str) -> set[str]:
-    """Return the exercise's section, those that it needs, and those that they need in turn."""
+def _needed_sections(lesson: Lesson, order: list[str], exercise: str) -> set[str]:
+    """Return the exercise's section, those that it needs, and those that they need in turn.
+
+    `order` is the notebook's. Ids can be in another, because an inserted exercise takes the next free one.
+    """
     needed = {INTRODUCTION, exercise}
-    order = list(lesson.exercises)
     for index, name in reversed(list(enumerate(order))):
         if name not in needed:
             continue

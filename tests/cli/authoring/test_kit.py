@@ -313,3 +313,12 @@ def test_each_page_of_a_workshop_has_its_title_and_the_index_links_to_it(tmp_pat
     assert [
         name for name, page in pages.items() if re.search(r"<!-- (title|body)|/\* failover player", page)
     ] == []
+
+
+def test_kit_warns_of_an_exercise_without_minutes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    from aurora_lab.cli.authoring import outline
+
+    read_minutes, warnings = outline.read_minutes, []
+    monkeypatch.setattr(outline, "read_minutes", lambda source: {**read_minutes(source), "00.4": None})
+    write_kit(PLACES, ["00"], tmp_path, LEARNING_PATHS["half-day"], warn=warnings.append)
+    assert warnings == ["The agenda has no time for 00.4. Complete the lesson's table of minutes."]

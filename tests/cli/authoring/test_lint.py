@@ -197,3 +197,15 @@ def test_lesson_takes_from_5_to_90_minutes(minutes: int, is_allowed: bool) -> No
     source = _with_front_matter(minutes=minutes)(load_source("05"))
     problem = f"05_hands_on_psql.py: {minutes} minutes, but must be at least 5 and at most 90."
     assert lint_lesson(source, load_lesson(PLACES.checks_path("05"))) == ([] if is_allowed else [problem])
+
+
+def test_exercise_without_minutes_is_reported() -> None:
+    source = load_source("00")
+    cells = [
+        dataclasses.replace(cell, source=re.sub(r"(?m)^(\| exercise .*)00\.4", r"\1", cell.source))
+        for cell in source.cells
+    ]
+    (problem,) = lint_lesson(
+        dataclasses.replace(source, cells=tuple(cells)), load_lesson(PLACES.checks_path("00"))
+    )
+    assert "00.4 has no time on the agenda" in problem
