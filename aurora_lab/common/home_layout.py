@@ -79,7 +79,7 @@ HOME: Layout = {
     },
     "terraform": {r"tofu|terraform": LAUNCHER, r"lab\.tfrc": None},
     "course": {
-        r"(lesson|runs)-\d\d(\.[\d-]+)?\.(json|lock)|(graded|night|replay)\.json|checker\.log": None,
+        r"(lesson|runs)-\d\d(\.[\d-]+)?\.(json|lock)|(graded|night|replay)\.json|checker\.log|checkpoint\.txt": None,
         "ipython": _IPYTHON,
         "console-calls": {r"[0-9a-f]{32}\.json": None},
     },

@@ -1,13 +1,13 @@
 # One learner's machine: the lessons, JupyterLab, and a region that starts and ends with it. `docker compose up` in the
 # repository's folder builds and runs it for one learner (docker/compose.yml). JupyterHub runs the same image for each
-# learner of a class (compose.yml and values.yaml beside this file), and is in it itself. By hand:
+# learner of a class (compose.yml and values.yaml beside this file). The hub's own image is `--target hub`. By hand:
 #
 #   docker build -t aurora-lab/workshop -f docker/workshop/Dockerfile .
 #   docker run --rm -p 127.0.0.1:8888:8888 -v aurora-lab:/home/learner aurora-lab/workshop
 #
 # BASE may be any Debian or Ubuntu with Python 3.11 or newer and its venv.
 ARG BASE=python:3.13-slim-bookworm
-FROM ${BASE}
+FROM ${BASE} AS course
 
 # tini ends what processes leave behind; PostgreSQL reads time zones; less is the pager of psql, and readline its editor.
 RUN apt-get update \
@@ -43,9 +43,32 @@ RUN case "$TERRAFORM" in \
         *) echo "TERRAFORM must be yes or no, not $TERRAFORM." >&2; exit 1 ;; \
     esac
 
+# For Kubernetes: the version of JupyterHub that the Helm chart was written for. The default is the project's own.
+ARG JUPYTERHUB=
+RUN if [ -n "$JUPYTERHUB" ]; then \
+        uv pip install --no-cache --compile-bytecode --python /opt/aurora-lab/bin/python "jupyterhub==$JUPYTERHUB"; \
+    fi
+
 ENV PATH=/opt/aurora-lab/bin:$PATH LANG=C.UTF-8 SHELL=/bin/bash
 USER learner
 WORKDIR /home/learner
 EXPOSE 8888
 ENTRYPOINT ["tini", "-g", "--"]
 CMD ["aurora-lab", "serve", "--ip", "0.0.0.0"]
+
+# The hub adds the solutions, which it hands out when the teacher moves the class. Never give this image to learners.
+FROM course AS hub
+USER root
+# What the Helm chart's configuration imports, and the usual authenticators of schools.
+RUN uv pip install --no-cache --compile-bytecode --python /opt/aurora-lab/bin/python \
+    jupyterhub-kubespawner==7.0.0 jupyterhub-idle-culler==1.4.0 pycurl \
+    oauthenticator jupyterhub-ldapauthenticator jupyterhub-ltiauthenticator
+COPY solutions /opt/solutions
+RUN chmod -R a+rX /opt/solutions \
+    && ln -s /opt/solutions "$(python -c 'from aurora_lab.course.places import find_places; print(find_places().solutions)')"
+USER learner
+# The chart mounts the hub's volume here, and names its database by a relative path.
+WORKDIR /srv/jupyterhub
+
+# The last stage is the default: a learner's image.
+FROM course

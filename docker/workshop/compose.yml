@@ -8,11 +8,21 @@
 name: aurora-workshop
 
 services:
-  hub:
+  # Only here so that its image is built. The hub starts the learners' containers.
+  learner-image:
     image: aurora-lab/workshop
     build:
       context: ../..
       dockerfile: docker/workshop/Dockerfile
+    command: ["true"]
+    network_mode: none
+
+  hub:
+    image: aurora-lab/workshop-hub
+    build:
+      context: ../..
+      dockerfile: docker/workshop/Dockerfile
+      target: hub
     command: [jupyterhub, -f, /config/docker_config.py]
     # The hub starts containers, and whoever may do that rules this machine. Learners' containers may not.
     user: root

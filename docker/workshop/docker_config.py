@@ -1,7 +1,6 @@
 """JupyterHub's configuration for compose.yml: the sign-in of jupyterhub_config.py, and one container per learner.
 
-Learners can't read each other's files or the host's. Anyone with the class's password can still sign in as any
-learner.
+Learners can't read each other's files, the host's, or the solutions, which only the hub's image has.
 """
 
 from pathlib import Path
@@ -13,11 +12,17 @@ load_subconfig(str(Path(__file__).with_name("jupyterhub_config.py")))  # noqa: F
 c.JupyterHub.spawner_class = "docker"
 c.JupyterHub.hub_ip = "0.0.0.0"
 c.JupyterHub.hub_connect_ip = "hub"
-# The class dashboard can't work here, because the hub can't see the volumes with the learners' regions.
-c.JupyterHub.services = []
+# Learners' containers reach the class service over Docker's network. Its port isn't published.
+class_service = c.JupyterHub.services[0]
+class_service["url"] = "http://127.0.0.1:10101"
+class_service["command"][-1] = "0.0.0.0"
+c.DockerSpawner.environment = {"AURORA_LAB_CLASS_URL": "http://hub:10101/services/class/"}
 c.DockerSpawner.image = "aurora-lab/workshop"
 c.DockerSpawner.network_name = "aurora-workshop"
 c.DockerSpawner.remove = True
+c.DockerSpawner.extra_create_kwargs = {
+    "stop_timeout": 45
+}  # Seconds to send the last report and stop the region.
 # A learner's work is kept in a volume that outlives the container. See `docker volume ls`.
 c.DockerSpawner.volumes = {"aurora-workshop-{username}": "/home/learner"}
 

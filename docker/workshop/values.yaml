@@ -1,35 +1,86 @@
-# A workshop on Kubernetes, with the Helm chart of Zero to JupyterHub. Put the image where the cluster finds it, and add the
-# chart's repository to Helm as `jupyterhub` (its guide, "Installing JupyterHub", has the address). Then:
-#
-#   helm upgrade --install workshop jupyterhub/jupyterhub --namespace workshop --create-namespace --values values.yaml
-#   kubectl --namespace workshop get service proxy-public       # the address for learners
-#   helm uninstall workshop --namespace workshop                # ends it; `kubectl delete namespace workshop` also deletes the data
+# A workshop on Kubernetes, with version 4.4.0 of the Helm chart of Zero to JupyterHub. Fill in what is marked DECIDE.
+# docs/instructors/hosting.md has the commands that build the two images, start the workshop and end it.
 
 hub:
+  image:
+    # DECIDE: the target `hub` of docker/workshop/Dockerfile. It has the solutions, so keep it in a private registry.
+    name: registry.example/aurora-lab-workshop-hub
+    tag: "1"
   config:
     JupyterHub:
-      authenticator_class: shared-password   # needs a chart from 4.2 on
+      authenticator_class: shared-password
     SharedPasswordAuthenticator:
       # DECIDE: what learners type, 8 characters at least, and what the user `teacher` types, 32 at least.
       user_password: ""
       admin_password: ""
     Authenticator:
+      # With a school's own authenticator, replace both: they would admit everyone who has an account there.
       allow_all: true
       admin_users: [teacher]
     KubeSpawner:
+      # Seconds for a running pod to answer. `startTimeout` only covers the time until it runs.
+      http_timeout: 600
+      # Seconds to send the last report and stop the region.
+      delete_grace_period: 60
       # PostgreSQL refuses files that a group may read. Without this, Kubernetes opens them to one at each start.
       pod_security_context:
         fsGroup: 1000
         fsGroupChangePolicy: OnRootMismatch
+  # No limit: the hub would turn away the rest of a class that signs in at once.
+  concurrentSpawnLimit: 0
+  db:
+    pvc:
+      # DECIDE, before the first installation: it also holds a copy of the learners' notebooks, up to 50 MB for each.
+      storage: 1Gi
+      annotations:
+        # The learners' volumes outlast `helm uninstall`, so the record of which names are taken must, too.
+        helm.sh/resource-policy: keep
+
+  # The class service runs in the hub's pod. The proxy uses the pod's address, because the hub waits for the service
+  # before it is ready. Learners' pods outlive the hub's, so they use the name `hub`.
+  extraEnv:
+    POD_IP:
+      valueFrom:
+        fieldRef:
+          fieldPath: status.podIP
+  extraConfig:
+    class: |
+      from pathlib import Path
+      from aurora_lab.cli.teaching.hub_config import configure_class
+      address = os.environ["POD_IP"]
+      host = f"[{address}]" if ":" in address else address
+      configure_class(c, Path("/srv/jupyterhub/class"), f"http://{host}:10101")
+  service:
+    extraPorts:
+      - name: class
+        port: 10101
+        targetPort: 10101
+  networkPolicy:
+    ingress:
+      - ports:
+          - port: 10101
+        from:
+          - podSelector:
+              matchLabels:
+                hub.jupyter.org/network-access-hub: "true"
 
 singleuser:
   image:
-    # DECIDE: the image of docker/workshop/Dockerfile, in a registry that your cluster reads.
+    # DECIDE: the default target of docker/workshop/Dockerfile, in a registry that your cluster reads.
     name: registry.example/aurora-lab-workshop
     tag: "1"
-  # The chart's hub may be older than the image's JupyterHub by a major version; it warns, and works.
   cmd: [aurora-lab, serve]
   startTimeout: 600
+  extraEnv:
+    AURORA_LAB_CLASS_URL: http://hub:10101/services/class/
+  networkPolicy:
+    egress:
+      - ports:
+          - port: 10101
+        to:
+          - podSelector:
+              matchLabels:
+                component: hub
   # DECIDE: a learner usually takes 0.5 GB; what is guaranteed decides how many fit a node.
   memory:
     guarantee: 600M
@@ -43,6 +94,15 @@ singleuser:
     capacity: 5Gi
 
 proxy:
+  chp:
+    networkPolicy:
+      egress:
+        - ports:
+            - port: 10101
+          to:
+            - podSelector:
+                matchLabels:
+                  component: hub
   https:
     # DECIDE: with a name of your own, `enabled: true`, `hosts` and `letsencrypt.contactEmail`; passwords are readable without.
     enabled: false

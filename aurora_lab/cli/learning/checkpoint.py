@@ -17,6 +17,7 @@ from aurora_lab.cli.learning.workspace import Workspace, find_lesson
 from aurora_lab.cli.options import home_option, startup_options, workspace_option
 from aurora_lab.course.kernel.kernel_connection import print_to_stderr
 from aurora_lab.course.places import CatalogEntry, find_places
+from aurora_lab.course.records.checkpoint_record import record_checkpoint
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
 
@@ -39,7 +40,7 @@ def checkpoint_command(
     To start a lesson over, use `aurora-lab reset LESSON`.
     """
     from aurora_lab.course.checkpoints import checkpoint  # noqa: PLC0415 - boto3 is slow to import
-    from aurora_lab.course.checkpoints.replay import Stop, plan_replay  # noqa: PLC0415
+    from aurora_lab.course.checkpoints.handed_out import find_replay  # noqa: PLC0415
     from aurora_lab.course.exercises import load_lesson  # noqa: PLC0415
     from aurora_lab.course.formats.editions import select_edition_of_file  # noqa: PLC0415
     from aurora_lab.course.kernel.kernel_runner import KernelRunner  # noqa: PLC0415
@@ -52,10 +53,7 @@ def checkpoint_command(
     definition = load_lesson(paths.checks_path(number))
     learner_workspace = prepare_workspace(workspace)
     edition = select_edition_of_file(paths, number, learner_workspace.folder / selected_lesson.path.name)
-    # The learner goes on with the whole lesson, so no section is skipped.
-    replay = (
-        plan_replay(edition, definition, exercise.zfill(len("05.6")), Stop.PREDICTION) if exercise else None
-    )
+    replay = find_replay(edition, definition, f"{number}.{exercise.partition('.')[2]}") if exercise else None
     home = context.get_home()
     context.activate_region_environment(home, context.start_region(home, runtime, scale))
     remove_lessons_clusters(definition, yes)
@@ -76,6 +74,7 @@ def checkpoint_command(
             LessonRecord(home, number).record_evidence(name, dict.fromkeys(hidden))
     solved = ProgressLog(home).solved_exercises().keys()
     _fill_in_answers(learner_workspace, selected_lesson, edition.notebook_path(number), answers, solved)
+    record_checkpoint(home, replay.exercise if replay else number)
     click.echo(f"The region is now at the start of {exercise or f'lesson {number}'}.")
     click.echo(f"If the notebook is open: {checkpoint.reload_instructions(exercise)}")
     if exercise:

@@ -262,6 +262,7 @@
   const coursePlugins = import(new URL("course_plugins.js", document.currentScript.src));
   const lessonFlow = import(new URL("lesson_flow.js", document.currentScript.src));
   const sideMap = import(new URL("side_map.js", document.currentScript.src));
+  const classPlugin = import(new URL("class_plugin.js", document.currentScript.src));
   window._JUPYTERLAB = window._JUPYTERLAB ?? {};
   window._JUPYTERLAB["aurora-lab"] = {
     init: async (scope) => {
@@ -271,6 +272,7 @@
       const plugins = [homeTab, points, await createConsolePlugin()];
       plugins.push(...(await (await coursePlugins).createPlugins(library)));
       plugins.push(...(await (await sideMap).createPlugins(library)));
+      plugins.push(...(await (await classPlugin).createPlugins(library)));
       return () => ({ __esModule: true, default: plugins });
     },
   };

@@ -96,6 +96,10 @@ class Workspace:
         self._write_manifest(hashes)
         return conflicts
 
+    def has_own_work(self, path: Path) -> bool:
+        """Return whether a file differs from everything that was copied from the course. Raise OSError."""
+        return _hash_file(path) not in {None, *self._read_manifest().values()}
+
     def reset_lesson(self, lesson: CatalogEntry, now: datetime) -> Path | None:
         """Restore a lesson's original notebook, and return the path of the learner's backup, if any.
 

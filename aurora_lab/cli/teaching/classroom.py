@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+import io
+import json
 import os
+import shutil
 import subprocess
 import sys
+import tarfile
+import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -17,7 +22,9 @@ from rich.text import Text
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.learning.workspace import find_lesson
+from aurora_lab.cli.teaching.class_files import write_notebooks_zip
 from aurora_lab.common.home import Home
+from aurora_lab.course.overview.class_client import TOKEN_VARIABLE, call_class_service
 from aurora_lab.course.overview.classroom import (
     LearnerStatus,
     NoClassError,
@@ -30,15 +37,14 @@ from aurora_lab.course.overview.review import read_prediction
 from aurora_lab.course.places import CatalogEntry, find_places, read_catalog
 from aurora_lab.course.shift.record import income_sparkline
 
-DEFAULT_LEARNERS_DIR = Path("~/aurora-workshop/learners")
-"""Where the JupyterHub in `docker/workshop` keeps the learners' folders."""
+DEFAULT_WORKSHOP_FOLDER = "~/aurora-workshop"
 POLL_SECONDS = 1.0
 BAR_WIDTH = 24
 MAX_PARALLEL_CHECKPOINTS = 4
 
 
 @click.command("class")
-@click.argument("folder", type=click.Path(path_type=Path), default=DEFAULT_LEARNERS_DIR)
+@click.argument("folder", default="", metavar="[FOLDER|HUB]")
 @click.option("--lesson", default="", help="The lesson to show (default: the one worked on most recently).")
 @click.option(
     "--predictions",
@@ -52,7 +58,7 @@ MAX_PARALLEL_CHECKPOINTS = 4
     default="",
     help=(
         "Move every learner to the start of a lesson or an exercise (05.6). This removes what that lesson has "
-        "made. Their progress and their own resources are kept."
+        "made. Their progress and their own resources are kept. On a HUB, each learner's tab offers the move."
     ),
 )
 @click.option("--yes", is_flag=True, help="Do not ask before the lesson's clusters are removed.")
@@ -63,51 +69,126 @@ MAX_PARALLEL_CHECKPOINTS = 4
     type=click.Path(path_type=Path, dir_okay=False),
     help="Write attendance and solved exercises to this file, for all lessons or only for --lesson.",
 )
+@click.option(
+    "--collect",
+    "archive",
+    type=click.Path(path_type=Path, dir_okay=False),
+    help="Write all notebooks that learners have worked in to this zip file, for `aurora-lab grade`.",
+)
 def class_command(
-    *, folder: Path, lesson: str, exercise: str, goal: str, yes: bool, once: bool, file: Path | None
+    *,
+    folder: str,
+    lesson: str,
+    exercise: str,
+    goal: str,
+    yes: bool,
+    once: bool,
+    file: Path | None,
+    archive: Path | None,
 ) -> None:
     """Show each learner's status in each exercise: solved, or the number of attempts and the mistake.
 
-    FOLDER has one folder for each learner, as the workshop's JupyterHub creates them. Learners who have been idle for
-    ten minutes are highlighted. The display updates until Ctrl-C.
+    FOLDER has one folder for each learner. The default is `learners` in $WORKSHOP_FOLDER, or in ~/aurora-workshop. HUB
+    is the address of a workshop's JupyterHub, and needs the teacher's token in $JUPYTERHUB_API_TOKEN.
+
+    Learners who have been idle for ten minutes are highlighted. The display updates until Ctrl-C.
     """
-    folder = folder.expanduser()
-    if file and (goal or exercise):
-        raise CommandError("--csv only writes a file. Run --checkpoint or --predictions by itself.")
+    if (file or archive) and (goal or exercise):
+        raise CommandError(
+            "--csv and --collect only write files. Run --checkpoint or --predictions by itself."
+        )
+    if archive and lesson:
+        raise CommandError(
+            "--collect takes all lessons. Leave out --lesson, and choose lessons when you grade."
+        )
+    hub = folder if folder.startswith(("http://", "https://")) else ""
+    if hub and not os.environ.get(TOKEN_VARIABLE):
+        raise CommandError(
+            f"Sign in as teacher at {hub.rstrip('/')}/hub/token, and put a token in {TOKEN_VARIABLE}."
+        )
+    if hub and goal:
+        _offer_move(hub, goal, yes=yes)
+        return
+    workshop = os.environ.get("WORKSHOP_FOLDER") or DEFAULT_WORKSHOP_FOLDER
+    learners_folder = Path(folder or f"{workshop}/learners").expanduser()
     try:
-        homes = learner_homes(folder)
+        if hub:
+            learners_folder = Path(click.get_current_context().with_resource(tempfile.TemporaryDirectory()))
+            _download_records(hub, learners_folder)
+        homes = learner_homes(learners_folder)
+        if archive:
+            _collect_notebooks(archive, hub, homes)
         if file:
             _write_attendance_csv(file, homes, lesson)
-            return
         if goal:
-            _checkpoint_all(folder, list(homes), goal, yes=yes)
-            return
-        name = exercise.partition(".")[0] or lesson
-        entry = find_lesson(name or current_lesson(homes.values(), read_catalog(find_places().lessons)))
-        if exercise and exercise not in entry.exercises:
-            raise CommandError(
-                f"Lesson {entry.number} has no exercise {exercise}. It has {', '.join(entry.exercises)}."
-            )
-
-        def render() -> Table:
-            learners = read_class_status(folder, entry.number)
-            return (
-                _predictions_chart(learners, entry, exercise)
-                if exercise
-                else _progress_table(learners, entry)
-            )
-
-        if once or not sys.stdout.isatty():
-            context.make_console().print(render())
-            return
-        with Live(render(), auto_refresh=False, screen=True) as live:
-            while True:
-                time.sleep(POLL_SECONDS)
-                live.update(render(), refresh=True)
+            _checkpoint_all(learners_folder, list(homes), goal, yes=yes)
+        if not (archive or file or goal):
+            _show_class(learners_folder, hub, lesson, exercise, once=once)
     except NoClassError as error:
-        raise CommandError(str(error)) from error
+        advice = "Name the learners' folder or the hub's address, or set WORKSHOP_FOLDER."
+        raise CommandError(
+            f"No learner has reported to {hub} yet." if hub else f"{error} {advice}"
+        ) from error
     except KeyboardInterrupt:
         return
+
+
+def _show_class(folder: Path, hub: str, lesson: str, exercise: str, *, once: bool) -> None:
+    name = exercise.partition(".")[0] or lesson
+    entry = find_lesson(
+        name or current_lesson(learner_homes(folder).values(), read_catalog(find_places().lessons))
+    )
+    if exercise and exercise not in entry.exercises:
+        raise CommandError(
+            f"Lesson {entry.number} has no exercise {exercise}. It has {', '.join(entry.exercises)}."
+        )
+
+    def render() -> Table:
+        learners = read_class_status(folder, entry.number)
+        return _predictions_chart(learners, entry, exercise) if exercise else _progress_table(learners, entry)
+
+    if once or not sys.stdout.isatty():
+        context.make_console().print(render())
+        return
+    with Live(render(), auto_refresh=False, screen=True) as live:
+        while True:
+            time.sleep(POLL_SECONDS)
+            if hub:
+                _download_records(hub, folder)
+            live.update(render(), refresh=True)
+
+
+def _download_records(hub: str, folder: Path) -> None:
+    """Replace the folder's content with the learners' last reports. Raises CourseError and CommandError."""
+    content = io.BytesIO(call_class_service("records.tar", hub=hub))
+    shutil.rmtree(folder)
+    folder.mkdir(mode=0o700)
+    try:
+        with tarfile.open(fileobj=content) as records:
+            records.extraction_filter = getattr(tarfile, "data_filter", None)  # Python has it from 3.11.4 on.
+            records.extractall(folder)
+    except tarfile.TarError as error:
+        raise CommandError(f"{hub} didn't send a class's records. Check the hub's address.") from error
+
+
+def _offer_move(hub: str, goal: str, *, yes: bool) -> None:
+    lesson, dot, exercise = goal.partition(".")
+    goal = find_lesson(lesson).number + dot + exercise
+    action = f"offer every learner to go to {goal}, which hands out that lesson's earlier solutions"
+    context.confirm(f"Do you want to {action}?", f"This would {action}.", yes)
+    call_class_service("move", json.dumps({"goal": goal}).encode(), hub=hub)
+    click.echo(f"Each learner's tab now offers to go to {goal}.")
+
+
+def _collect_notebooks(file: Path, hub: str, homes: dict[str, Home]) -> None:
+    try:
+        if hub:
+            file.write_bytes(call_class_service("notebooks.zip", hub=hub, timeout=600))
+        else:
+            write_notebooks_zip(file, homes)
+    except OSError as error:
+        raise CommandError(f"{file} cannot be written ({error.strerror}). Choose another path.") from error
+    click.echo(f"Wrote the notebooks to {file} (learners: {len(homes)}).", err=True)
 
 
 def _write_attendance_csv(file: Path, homes: dict[str, Home], lesson: str) -> None:
@@ -193,4 +274,5 @@ def _checkpoint_all(folder: Path, names: list[str], goal: str, *, yes: bool) -> 
         )
     from aurora_lab.course.checkpoints.checkpoint import reload_instructions  # noqa: PLC0415 - boto3 is slow to import
 
-    click.echo(f"Tell the learners: {reload_instructions(goal if '.' in goal else '')}")
+    steps = reload_instructions(goal if "." in goal else "")
+    click.echo(f"Tell the learners: click “Go there” at the top of JupyterLab. If it isn't shown: {steps}")

@@ -13,6 +13,7 @@ from aurora_lab.cli.main import main as command
 PRELOADED_MODULES = (
     *("aurora_lab.cli.teaching.serve", "jupyterhub.singleuser.extension", "jupyter_server_terminals.app"),
     *("jupyter_server_terminals.handlers", "jupyter_core.migrate", "terminado"),
+    "aurora_lab.cli.teaching.class_reporter",
 )
 """Modules that the command or JupyterLab would otherwise import later."""
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 from pathlib import Path
 
 import click
@@ -18,7 +19,8 @@ from aurora_lab.cli.learning.open import (
 )
 from aurora_lab.cli.options import home_option, startup_options, workspace_option
 from aurora_lab.common.environment import Audience
-from aurora_lab.course.places import HOME_PAGE
+from aurora_lab.course.overview.class_client import CLASS_URL_VARIABLE
+from aurora_lab.course.places import HOME_PAGE, CourseError
 from aurora_lab.emulator.client import client
 from aurora_lab.grader import forked
 
@@ -121,5 +123,11 @@ def serve_for_jupyterhub(session: jupyter.JupyterSession, notebook: str | None) 
     os.environ["PIP_TARGET"] = str(packages)
     os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [str(packages), os.environ.get("PYTHONPATH")]))
     jupyter.import_lab_app()
-    arguments = jupyter.common_server_arguments(session, notebook, "jupyterhub")
+    from aurora_lab.cli.teaching import class_reporter  # noqa: PLC0415 - needs JupyterLab's modules
+
+    reporters = [class_reporter.__name__] if CLASS_URL_VARIABLE in os.environ else []
+    arguments = jupyter.common_server_arguments(session, notebook, "jupyterhub", *reporters)
     jupyter.run_server(extension.JupyterHubSingleUser, arguments, session.log, lambda: None)
+    if reporters:
+        with suppress(CourseError, OSError):  # What the hub misses now is sent at the next start.
+            class_reporter.get_reporter().report(check_in=False)

@@ -78,7 +78,7 @@ def is_answered_by_checkpoint(notebook: Path, exercise: str) -> bool:
 def _notebook_lesson(notebook: Path) -> str:
     """Return the lesson that a notebook's file name begins with, or "" if there is none."""
     match = re.match(r"(\d\d)_.*\.ipynb$", notebook.name)
-    return match[1] if match and match[1] in find_places().lesson_numbers() else ""
+    return match[1] if match and any(find_places().lessons.glob(f"{match[1]}_*.ipynb")) else ""
 
 
 def _most_recent_lesson(home: Home) -> str:

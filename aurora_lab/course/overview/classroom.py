@@ -6,11 +6,12 @@ The teacher sees each learner (`teacher_view_json`). The class sees only totals 
 from __future__ import annotations
 
 import json
+import math
 import sys
 import time
 from bisect import bisect
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import datetime
@@ -23,7 +24,8 @@ from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.overview.review import read_prediction
 from aurora_lab.course.places import Catalog, CatalogEntry, find_places, read_catalog
-from aurora_lab.course.records.lesson_record import LessonRecord, latest_lesson, list_records
+from aurora_lab.course.records.checkpoint_record import read_checkpoint
+from aurora_lab.course.records.lesson_record import LessonRecord, list_records
 from aurora_lab.course.shift.record import ShiftRecord, load_recent_shift
 from aurora_lab.emulator.client.client import RegionError, begin_stopping_region
 
@@ -41,6 +43,7 @@ STUCK_FAILURES = 5
 """A learner with this many failed checks and hints for an unsolved exercise may need help."""
 MAX_SHIFT_AGE_SECONDS = 12 * 3600
 """How long a shift is shown after its last update."""
+MAX_TEXT_LENGTH = 500
 
 
 class NoClassError(Exception):
@@ -85,6 +88,9 @@ class LearnerStatus:
     """The recorded attempts in all lessons, in seconds since the epoch, oldest first."""
     has_class_moved_on: bool = True
     """Whether the others have kept working while this learner was inactive."""
+    latest_lesson: str = ""
+    checkpoint: str = ""
+    """The lesson or exercise that the learner was taken to, if they have made no attempt since."""
 
     @property
     def label(self) -> str:
@@ -92,6 +98,8 @@ class LearnerStatus:
 
     @property
     def activity(self) -> str:
+        if self.checkpoint:
+            return f"moved to {self.checkpoint}"
         if self.idle_seconds is not None:
             return f"{self.idle_seconds // 60:.0f} min ago" if self.idle_seconds >= 60 else "now"
         if self.signed_in_seconds is not None:
@@ -112,13 +120,15 @@ class LearnerStatus:
     def inactive_seconds(self) -> float:
         return (self.signed_in_seconds or 0) if self.idle_seconds is None else self.idle_seconds
 
-    def working_seconds(self, since: float) -> float:
-        """Return the time between the learner's attempts after `since`. A long gap is a break, and doesn't count."""
-        gaps = (
-            after - before
-            for before, after in pairwise(self.attempt_times[bisect(self.attempt_times, since) :])
-        )
-        return sum(gap for gap in gaps if gap < STUCK_SECONDS)
+    @property
+    def working_since(self) -> float:
+        """The latest time since which the learner has worked for MOVED_ON_SECONDS. A long gap is a break."""
+        worked = 0.0
+        for after, before in pairwise(reversed(self.attempt_times)):
+            worked += after - before if after - before < STUCK_SECONDS else 0
+            if worked >= MOVED_ON_SECONDS:
+                return before
+        return 0
 
     @property
     def is_stuck(self) -> bool:
@@ -132,7 +142,7 @@ class LearnerStatus:
 
 def learner_homes(folder: Path) -> dict[str, Home]:
     """Return each learner's home by name. Raise NoClassError if there are none."""
-    by_name = {name: home for name, home in _all_homes(folder).items() if name != TEACHER_USER}
+    by_name = {name: home for name, home in list_homes(folder).items() if name != TEACHER_USER}
     if not by_name:
         raise NoClassError(
             f"There is no learner's region in {folder}: no folder matches {folder / '*' / HOME_FOLDER_NAME}."
@@ -161,7 +171,7 @@ def stop_regions(folder: Path) -> None:
 
     All are asked first, so that they stop concurrently. The hub calls this at exit, when Python can't start threads.
     """
-    waits = {name: begin_stopping_region(home) for name, home in _all_homes(folder).items()}
+    waits = {name: begin_stopping_region(home) for name, home in list_homes(folder).items()}
     for name, wait_until_stopped in waits.items():
         try:
             if wait_until_stopped is not None:
@@ -170,15 +180,21 @@ def stop_regions(folder: Path) -> None:
             sys.stderr.write(f"The region of {name} is still running: {error}\n")
 
 
-def _all_homes(folder: Path) -> dict[str, Home]:
+def list_homes(folder: Path) -> dict[str, Home]:
     return {
         path.parent.name: Home(path) for path in sorted(folder.glob(f"*/{HOME_FOLDER_NAME}")) if path.is_dir()
     }
 
 
 def current_lesson(learners: Iterable[Home], entries: Catalog) -> str:
-    """Return the lesson that any learner worked on last, or else the first lesson."""
-    return latest_lesson(learners) or entries[0].number
+    """Return the lesson that any learner worked on or was taken to last, or else the first lesson."""
+    return max(map(_find_latest_lesson, learners), default=(0, ""))[1] or entries[0].number
+
+
+def _find_latest_lesson(home: Home) -> tuple[float, str]:
+    changes = ((record.path.stat().st_mtime, record.lesson) for record in list_records(home))
+    at, goal = max([read_checkpoint(home), *changes])
+    return at, goal[:2]
 
 
 def select_lesson(requested: str, learners: Iterable[Home], entries: Catalog) -> CatalogEntry:
@@ -197,23 +213,26 @@ def read_class_status(folder: Path, lesson: str) -> list[LearnerStatus]:
     entry = next(
         (candidate for candidate in read_catalog(find_places().lessons) if candidate.number == lesson), None
     )
-    learners = [
-        _read_learner_status(name, home, lesson, entry) for name, home in learner_homes(folder).items()
-    ]
-    return [
-        replace(learner, has_class_moved_on=_has_class_moved_on(learner, learners)) for learner in learners
-    ]
+    homes = learner_homes(folder)
+    return mark_class_moved_on(
+        [read_learner_status(name, home, lesson, entry) for name, home in homes.items()]
+    )
 
 
-def _has_class_moved_on(learner: LearnerStatus, learners: Iterable[LearnerStatus]) -> bool:
-    """Return whether at least half of the others have finished the lesson, or worked since the learner's last attempt.
+def mark_class_moved_on(learners: Sequence[LearnerStatus]) -> list[LearnerStatus]:
+    """Set whether at least half of the others have finished the lesson, or worked since each learner's last attempt.
 
     It takes half, because somebody always works through a break.
     """
-    since = time.time() - learner.inactive_seconds
-    others = [other for other in learners if other is not learner and other.idle_seconds is not None]
-    ahead = sum(other.is_done or other.working_seconds(since) >= MOVED_ON_SECONDS for other in others)
-    return 2 * ahead >= len(others)
+    times = sorted(
+        math.inf if each.is_done else each.working_since for each in learners if each.idle_seconds is not None
+    )
+
+    def has_moved_on(learner: LearnerStatus) -> bool:
+        ahead = len(times) - bisect(times, time.time() - learner.inactive_seconds)
+        return 2 * ahead >= len(times) - (learner.idle_seconds is not None)
+
+    return [replace(learner, has_class_moved_on=has_moved_on(learner)) for learner in learners]
 
 
 def count_predictions(learners: Iterable[LearnerStatus], exercise: str) -> Counter[str]:
@@ -225,10 +244,18 @@ def count_predictions(learners: Iterable[LearnerStatus], exercise: str) -> Count
     )
 
 
-def teacher_view_json(learners: Sequence[LearnerStatus], entry: CatalogEntry) -> str:
-    """Return the data for the teacher's page: a row for each learner and a column for each exercise."""
+def teacher_view_json(
+    learners: Sequence[LearnerStatus],
+    entry: CatalogEntry,
+    describe: Callable[[str], Document] = lambda _name: {},
+) -> str:
+    """Return the data for the teacher's page: a row for each learner and a column for each exercise.
+
+    `describe` returns more fields for a learner's row.
+    """
     rows = [
         {
+            **describe(learner.name),
             "name": learner.name,
             "label": learner.label,
             "activity": learner.activity,
@@ -245,12 +272,13 @@ def teacher_view_json(learners: Sequence[LearnerStatus], entry: CatalogEntry) ->
                     "hints": attempts.hints,
                 }
                 for exercise, attempts in learner.attempts.items()
+                if exercise in entry.exercises
             },
             "night": learner.shift
             and {
                 "income": learner.shift.income,
                 "earned": learner.shift.earned,
-                "fixed": sum(outcome.fixed for outcome in learner.shift.outcomes),
+                "fixed": sum(bool(outcome.fixed) for outcome in learner.shift.outcomes),
                 "of": learner.shift.planned,
             },
         }
@@ -320,11 +348,13 @@ def _predictions_by_exercise(
     return {exercise: dict(sorted(counts.items())) for exercise, counts in by_exercise.items() if counts}
 
 
-def _read_learner_status(name: str, home: Home, lesson: str, entry: CatalogEntry | None) -> LearnerStatus:
+def read_learner_status(name: str, home: Home, lesson: str, entry: CatalogEntry | None) -> LearnerStatus:
     record = LessonRecord(home, lesson)
     attempts = {exercise: _parse_attempts(entry) for exercise, entry in sorted(record.entries().items())}
     mtimes = [other.path.stat().st_mtime for other in list_records(home) if other.has_activity()]
-    idle_seconds = max(0.0, time.time() - max(mtimes)) if mtimes else None
+    moved_at, goal = read_checkpoint(home)
+    active_at = max([moved_at, *mtimes])
+    idle_seconds = max(0.0, time.time() - active_at) if active_at else None
     passed = [exercise for exercise, summary in attempts.items() if summary.passed]
     is_done = entry is not None and bool(entry.exercises) and not entry.unsolved_required(passed)
     shift = load_recent_shift(home, MAX_SHIFT_AGE_SECONDS)
@@ -333,7 +363,16 @@ def _read_learner_status(name: str, home: Home, lesson: str, entry: CatalogEntry
         signed_in_seconds = max(0.0, time.time() - home.info_file.stat().st_mtime)
     typed_name = read_typed_name(home.folder.parent)
     return LearnerStatus(
-        name, attempts, idle_seconds, is_done, shift, signed_in_seconds, typed_name, _read_attempt_times(home)
+        name,
+        attempts,
+        idle_seconds,
+        is_done,
+        shift,
+        signed_in_seconds,
+        typed_name,
+        _read_attempt_times(home),
+        latest_lesson=_find_latest_lesson(home)[1],
+        checkpoint=goal if moved_at == active_at else "",
     )
 
 
@@ -344,7 +383,7 @@ def _read_attempt_times(home: Home) -> tuple[float, ...]:
         for entry in record.entries().values():
             last = entry.get("last")
             for timestamp in (entry.get("passed"), last.get("at") if isinstance(last, dict) else None):
-                with suppress(ValueError, OverflowError):
+                with suppress(ValueError, OverflowError, OSError):
                     times.append(datetime.fromisoformat(str(timestamp)).timestamp())
     return tuple(sorted(times))
 
@@ -352,19 +391,28 @@ def _read_attempt_times(home: Home) -> tuple[float, ...]:
 def _parse_attempts(entry: Document) -> Attempts:
     mistakes = entry.get("mistakes")
     last = entry.get("last")
-    failed = entry.get("tries", 0)
-    hints = entry.get("hints", 0)
     if not isinstance(last, dict):  # earlier releases stored only a count for each mistake
         most_common = (
-            max(mistakes, key=lambda name: mistakes[name]) if isinstance(mistakes, dict) and mistakes else ""
+            max(mistakes, key=lambda name: _to_count(mistakes[name]))
+            if isinstance(mistakes, dict) and mistakes
+            else ""
         )
         last = {"mistake": most_common}
     return Attempts(
         "passed" in entry,
-        failed if isinstance(failed, int) else 0,
-        str(last.get("mistake", "")),
-        str(entry.get("prediction", "")),
-        max(str(last.get("at", "")), str(entry.get("passed", ""))),
-        hints if isinstance(hints, int) else 0,
-        str(last.get("seen", "")),
+        _to_count(entry.get("tries")),
+        _to_text(last.get("mistake", "")),
+        _to_text(entry.get("prediction", ""))[:1],
+        max(_to_text(last.get("at", "")), _to_text(entry.get("passed", ""))),
+        _to_count(entry.get("hints")),
+        _to_text(last.get("seen", "")),
     )
+
+
+def _to_count(value: object) -> int:
+    return value if isinstance(value, int) else 0
+
+
+def _to_text(value: object) -> str:
+    """Learners can edit their records, so limit the length, and drop what a terminal would execute."""
+    return "".join(char if char.isprintable() else " " for char in str(value)[:MAX_TEXT_LENGTH])

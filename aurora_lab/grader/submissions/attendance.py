@@ -54,6 +54,6 @@ def _shift_rows(home: Home) -> Iterator[list[str]]:
 
 def _format_local_time(timestamp: str) -> str:
     """Format a timestamp of the progress file for spreadsheets. Return "" if it was edited and is invalid."""
-    with suppress(ValueError):
+    with suppress(ValueError, OverflowError, OSError):
         return f"{datetime.fromisoformat(timestamp).astimezone():%Y-%m-%d %H:%M}"
     return ""

@@ -30,6 +30,7 @@ from typing import IO
 from zipfile import BadZipFile, ZipFile, ZipInfo
 
 from aurora_lab.course.formats.notebooks import MAX_NOTEBOOK_BYTES
+from aurora_lab.course.overview.classroom import TEACHER_USER
 from aurora_lab.grader.submissions.gradescope import METADATA_FILE, GradescopeSubmission, read_metadata
 from aurora_lab.grader.submissions.report_folder import FEEDBACK_FOLDER, FEEDBACK_ZIPS
 
@@ -123,10 +124,22 @@ class _Collector:
             elif path.name != METADATA_FILE:
                 # A file that was named explicitly is a submission, whatever it looks like.
                 self._add(self._file(path, path.name), kind)
+        self._drop_teachers_files()
         if self._gradescope:
             for files in (self._collected.files, self._collected.skipped_files, self._collected.companions):
                 files[:] = [replace(file, gradescope=self._find_in_metadata(file)) for file in files]
         return self._collected
+
+    def _drop_teachers_files(self) -> None:
+        """On a workshop's hub, the teacher may have a home among the learners'."""
+
+        def is_learners(file: SubmittedFile) -> bool:
+            homes = (folder for folder in file.path.absolute().parents if folder.name == TEACHER_USER)
+            return not any((home / REGION_FOLDER).is_dir() for home in homes)
+
+        if any(map(is_learners, self._collected.files)):
+            for files in (self._collected.files, self._collected.skipped_files, self._collected.companions):
+                files[:] = filter(is_learners, files)
 
     def _file(self, path: Path, relative_path: str) -> SubmittedFile:
         return SubmittedFile(str(path), path, relative_path, self._root)

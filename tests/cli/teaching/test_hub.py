@@ -5,6 +5,7 @@ from __future__ import annotations
 import importlib
 import importlib.util
 import json
+import os
 import re
 import signal
 import sys
@@ -17,7 +18,7 @@ from pathlib import Path
 import psutil
 import pytest
 import yaml
-from traitlets.config.loader import PyFileConfigLoader
+from traitlets.config.loader import Config, PyFileConfigLoader
 
 from aurora_lab.common.home import Home
 from aurora_lab.course.overview.classroom import read_class_status
@@ -29,6 +30,7 @@ from support.course.jupyterhub import Hub, HubUser, sign_in, start_hub
 from support.course.jupyterlab import TIMEOUT_SECONDS, run_in_kernel, run_in_terminal
 from support.fakes.lab_api import RunCli
 from support.fakes.package_mirror import serve_mirror
+from support.waiting import eventually
 
 pytestmark = marks.isolated_cli
 
@@ -173,13 +175,18 @@ def test_ten_concurrent_learners_start_and_only_teacher_sees_class_page(hub: Hub
     record = LessonRecord(hub.home("learner3"), "05")
     record.record_failure("05.1", "no-database")
     teacher = sign_in(hub.url, "teacher", (hub.folder / "teacher-password").read_text())
-    status = json.loads(teacher.fetch_page("services/class/now"))
+
+    def read_status() -> dict | None:
+        status = json.loads(teacher.fetch_page("services/class/now"))
+        return status if len(status["learners"]) == len(names) and status["learners"][3]["tries"] else None
+
+    status = eventually(read_status, "the failure is reported")
     assert [row["name"] for row in status["learners"]] == names
     attempts = status["learners"][3]["tries"]["05.1"]
     assert (attempts["passed"], attempts["failed"], attempts["mistake"]) == (False, 1, "no-database")
     assert "The class" in teacher.fetch_page("services/class/")
     with pytest.raises(urllib.error.HTTPError) as raised:
-        sign_in(hub.url, "learner3", password).fetch_page("services/class/now")
+        sign_in(hub.url, "another", password).fetch_page("services/class/now")
     assert raised.value.code == 403
     raised.value.close()
 
@@ -211,7 +218,8 @@ def test_config_files_set_only_existing_jupyterhub_options(
     config = PyFileConfigLoader(str(WORKSHOP / "docker_config.py")).load_config()
     modules = [importlib.import_module(f"jupyterhub.{name}") for name in ("app", "auth", "spawner")]
     modules += [
-        importlib.import_module(name) for name in ("jupyterhub.authenticators.shared", "dockerspawner")
+        importlib.import_module(name)
+        for name in ("aurora_lab.cli.teaching.hub_authenticator", "dockerspawner")
     ]
     values = yaml.safe_load((WORKSHOP / "values.yaml").read_text())["hub"]["config"]
     # KubeSpawner is installed only in the Helm chart's image, so its options can't be checked here.
@@ -221,8 +229,32 @@ def test_config_files_set_only_existing_jupyterhub_options(
             getattr(module, name).class_traits(config=True) for module in modules if hasattr(module, name)
         ]
         assert set(options) <= set(traits), name
-    assert config.JupyterHub.authenticator_class == values["JupyterHub"]["authenticator_class"]
+    assert config.JupyterHub.authenticator_class.endswith(".ClassAuthenticator")
+    (service,) = config.JupyterHub.services
+    assert (service["url"], service["command"][-1]) == ("http://127.0.0.1:10101", "0.0.0.0")
+    assert config.DockerSpawner.environment == {"AURORA_LAB_CLASS_URL": "http://hub:10101/services/class/"}
     assert config.JupyterHub.spawner_class == "docker"
+
+
+@pytest.mark.extended
+def test_helm_values_start_the_class_service_and_open_only_its_port(monkeypatch: pytest.MonkeyPatch) -> None:
+    values = yaml.safe_load((WORKSHOP / "values.yaml").read_text())
+    hub, learner = values["hub"], values["singleuser"]
+    config = Config(hub["config"])
+    config.JupyterHub.services = [{"name": "jupyterhub-idle-culler"}]
+    monkeypatch.setenv(*hub["extraEnv"], "fd00::7")
+    exec(hub["extraConfig"]["class"], {"c": config, "os": os})  # as the chart does
+    assert config.JupyterHub.authenticator_class.endswith(".ClassAuthenticator")
+    assert config.Authenticator.allow_all
+    assert "first and last name" in config.JupyterHub.template_vars["announcement_login"]
+    assert [service.get("url") for service in config.JupyterHub.services] == ["http://[fd00::7]:10101", None]
+    assert learner["extraEnv"] == {"AURORA_LAB_CLASS_URL": "http://hub:10101/services/class/"}
+    assert [port["targetPort"] for port in hub["service"]["extraPorts"]] == [10101]
+    for part, direction in ((hub, "ingress"), (learner, "egress"), (values["proxy"]["chp"], "egress")):
+        assert list(part["networkPolicy"]) == [direction]
+        assert [rule["ports"] for rule in part["networkPolicy"][direction]] == [[{"port": 10101}]]
+    assert config.KubeSpawner.http_timeout == learner["startTimeout"]
+    assert config.KubeSpawner.delete_grace_period >= 30
 
 
 def test_progress_class_option_lists_solved_exercises_per_learner(run_cli: RunCli, tmp_path: Path) -> None:
@@ -248,11 +280,16 @@ def test_compose_dockerfile_and_helm_values_are_consistent(run_cli: RunCli) -> N
     assert {"aurora_lab", "lessons", "checks", "docs/learners/glossary.md"} <= set(copied)
     assert all((ROOT / name).exists() for names in copied for name in names.split())
     config = (WORKSHOP / Path(hub["command"][-1]).name).read_text()
-    for value in (hub["image"], compose["networks"]["learners"]["name"], "jupyterhub_config.py"):
+    learners = compose["services"]["learner-image"]
+    for value in (learners["image"], compose["networks"]["learners"]["name"], "jupyterhub_config.py"):
         assert f'"{value}"' in config
     assert set(hub["networks"]) <= set(compose["networks"])
     values = yaml.safe_load((WORKSHOP / "values.yaml").read_text())["singleuser"]
-    homes = set(re.findall(r"^WORKDIR (\S+)$", image, re.MULTILINE))
+    _, course, hub_stage, default = re.split(r"(?m)^FROM ", image)
+    assert (hub_stage.split()[:3], default) == (["course", "AS", build["target"]], "course\n")
+    assert ("COPY solutions" in hub_stage, "COPY solutions" in course) == (True, False)
+    assert "target" not in learners["build"]
+    homes = set(re.findall(r"^WORKDIR (\S+)$", course, re.MULTILINE))
     assert homes == {values["storage"]["homeMountPath"]}
     assert f'"{homes.pop()}"' in config
     started = re.findall(r'^CMD \["aurora-lab", "(\w+)", "(--\w+)"', image, re.MULTILINE)

@@ -51,7 +51,7 @@ def test_compose_file_serves_on_loopback_as_non_root_with_home_volume(run_cli: R
     context = (file.parent / lessons["build"]["context"]).resolve()
     assert context / lessons["build"]["dockerfile"] == DOCKERFILE
     # All of a learner's files are below the home folder, so the volume must be mounted there.
-    (home,) = re.findall(r"^WORKDIR (\S+)$", DOCKERFILE.read_text(), re.MULTILINE)
+    home, _hubs = re.findall(r"^WORKDIR (\S+)$", DOCKERFILE.read_text(), re.MULTILINE)
     assert lessons["volumes"] == [f"{name}:{home}" for name in compose["volumes"]]
     assert re.search(r"^USER (?!root)\w+$", DOCKERFILE.read_text(), re.MULTILINE)
 

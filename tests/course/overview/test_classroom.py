@@ -33,6 +33,7 @@ from aurora_lab.course.overview.classroom import (
     teacher_view_json,
 )
 from aurora_lab.course.places import find_places, read_catalog
+from aurora_lab.course.records.checkpoint_record import record_checkpoint
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.course.shift.record import Outcome, ShiftRecord, save_shift
@@ -312,3 +313,13 @@ def test_names_are_shown_as_typed_but_nobody_can_take_another_name(learners):
     record_typed_name(learners, "Ann")
     (learners / "bo" / TYPED_NAME_FILE).write_text("Ann")
     assert [learner.label for learner in read_class_status(learners, "05")] == ["Ann", "bo", "cy"]
+
+
+def test_class_command_reads_workshop_folder_and_follows_a_checkpoint(tmp_path, monkeypatch):
+    monkeypatch.setenv("WORKSHOP_FOLDER", str(tmp_path))
+    assert "WORKSHOP_FOLDER" in CliRunner().invoke(main, ["class"]).output
+    record_attempts(tmp_path / "learners", "ann", [30], lesson="00")
+    record_checkpoint(Home(tmp_path / "learners" / "ann" / "region"), "03.2")
+    output = " ".join(CliRunner().invoke(main, ["class"]).output.split())
+    assert "03 Cluster and endpoints" in output
+    assert read_class_status(tmp_path / "learners", "03")[0].activity == "moved to 03.2"

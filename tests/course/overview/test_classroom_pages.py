@@ -12,9 +12,10 @@ from aurora_lab.course.overview.classroom import projector_view_json, read_class
 from aurora_lab.course.places import find_places, read_catalog
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.shift.record import ShiftRecord, save_shift
+from support import ROOT
 from support.course.browser import CHROMIUM_ARGUMENTS, require_chromium
-from support.course.jupyterhub import WORKSHOP
 
+PAGES = ROOT / "aurora_lab" / "cli" / "teaching"
 NAME = "<img src=x onerror=document.title='run'>"
 INCOME = [[100, 100], [50, 100], [0, 100]]
 BARS = "M0 1v-1h.8V1zM1 1v-0.5h.8V1zM2 1v0h.8V1z"
@@ -26,8 +27,10 @@ def open_page(page: Page, file: str, status_json: str) -> None:
     def serve(route: Route) -> None:
         if "/now?" in route.request.url:
             route.fulfill(body=status_json, content_type="application/json")
+        elif route.request.url.endswith("/setup"):
+            route.fulfill(json={"lessons": [], "password": None})
         else:
-            route.fulfill(body=(WORKSHOP / file).read_text(encoding="utf-8"), content_type="text/html")
+            route.fulfill(body=(PAGES / file).read_text(encoding="utf-8"), content_type="text/html")
 
     page.route("**/*", serve)
     page.goto("http://localhost/services/class/")

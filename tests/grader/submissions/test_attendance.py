@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 from pathlib import Path
 
 import pytest
@@ -33,3 +34,24 @@ def test_grades_keep_capitals(graded: GradedClass, monkeypatch: pytest.MonkeyPat
     stub_grading(monkeypatch)
     graded.grade(paths=[path])
     assert graded.read_csv("grades.csv")[1][0] == "McDonald"
+
+
+@pytest.mark.parametrize("pattern", ["class", "class/*/aurora-lab/00_*.ipynb"])
+def test_teacher_is_not_graded(graded: GradedClass, monkeypatch: pytest.MonkeyPatch, pattern: str) -> None:
+    shutil.copytree(graded.folder / "class" / "mcdonald", graded.folder / "class" / "teacher")
+    stub_grading(monkeypatch)
+    graded.grade(paths=[str(path) for path in graded.folder.glob(pattern)])
+    assert {row[0] for row in graded.read_csv("grades.csv")[1:]} == {"McDonald"}
+
+
+def test_collected_notebooks_are_graded_under_their_names(
+    graded: GradedClass, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name in ("zoë", "teacher"):
+        shutil.copytree(graded.folder / "class" / "mcdonald", graded.folder / "class" / name)
+    CliRunner().invoke(
+        main, ["class", str(graded.folder / "class"), "--collect", str(graded.folder / "all.zip")]
+    )
+    stub_grading(monkeypatch)
+    graded.grade(paths=["all.zip"])
+    assert {row[0] for row in graded.read_csv("grades.csv")[1:]} == {"McDonald", "zoë"}

@@ -98,7 +98,7 @@ class HubUser:
 
 
 def sign_in(hub_url: str, name: str, password: str) -> HubUser:
-    """Submit the hub's login form. Raise HTTPError if the hub rejects it."""
+    """Submit the hub's login form in a new browser. Raise HTTPError if the hub rejects it."""
     browser = urllib.request.build_opener(urllib.request.HTTPCookieProcessor(CookieJar()))
     with browser.open(f"{hub_url}/hub/login", timeout=TIMEOUT_SECONDS) as page:
         match = re.search(r'name="_xsrf" value="([^"]+)"', page.read().decode())
@@ -139,13 +139,13 @@ def start_hub(config: Path = WORKSHOP / "jupyterhub_config.py") -> Iterator[Hub]
 
 
 @contextmanager
-def run_hub(folder: Path, config: Path = WORKSHOP / "jupyterhub_config.py") -> Iterator[Hub]:
-    """Like `start_hub`, in a folder that outlives it."""
+def run_hub(folder: Path, config: Path = WORKSHOP / "jupyterhub_config.py", port: int = 0) -> Iterator[Hub]:
+    """Like `start_hub`, in a folder that outlives it. With `port`, it has the address of an earlier run."""
     with socket.socket() as first, socket.socket() as second, socket.socket() as third:
         for probe in (first, second, third):
             probe.bind(("127.0.0.1", 0))
         public_port, hub_port, proxy_api_port = (probe.getsockname()[1] for probe in (first, second, third))
-    url = f"http://127.0.0.1:{public_port}"
+    url = f"http://127.0.0.1:{port or public_port}"
     command = [sys.executable, "-m", "jupyterhub", "-f", str(config)]
     command += [f"--JupyterHub.bind_url={url}", f"--JupyterHub.hub_port={hub_port}"]
     command += [f"--ConfigurableHTTPProxy.api_url=http://127.0.0.1:{proxy_api_port}"]

@@ -1,0 +1,262 @@
+"""Plays a workshop in Chromium: a teacher and three learners.
+
+By default, the test starts a hub on this machine, whose learners have no solutions, as with Docker and on Kubernetes.
+To play against a hub that nobody has signed in to yet, set:
+
+    WORKSHOP_TEST_URL               its address
+    WORKSHOP_TEST_PASSWORD          the class's password
+    WORKSHOP_TEST_TEACHER_PASSWORD  the teacher's
+    WORKSHOP_TEST_RESTART           a shell command that restarts it
+"""
+
+from __future__ import annotations
+
+import csv
+import json
+import os
+import re
+import subprocess
+import sys
+import urllib.request
+from contextlib import ExitStack, suppress
+from types import SimpleNamespace
+from urllib.parse import urlsplit
+from zipfile import ZipFile
+
+import pytest
+from playwright.sync_api import expect, sync_playwright
+
+from support import ROOT
+from support.course.browser import (
+    CHROMIUM_ARGUMENTS,
+    expect_output,
+    find_code_cell,
+    require_chromium,
+    run_cell,
+)
+from support.course.jupyterhub import WORKSHOP, run_hub
+from support.temp_folders import temporary_server_folder
+from support.waiting import eventually
+
+TIMEOUT_SECONDS = 300
+NOTEBOOK = "00_start_here.ipynb"
+RIGHT_ANSWER = 'version = response["DBEngineVersions"][0]["EngineVersion"]'
+RELOAD_IF_A_SCRIPT_IS_DROPPED = """
+addEventListener("error", ({ target }) => target instanceof HTMLScriptElement && location.reload(), true)
+"""
+"""Chromium drops requests when a network interface is added or removed, which containers do."""
+
+
+@pytest.fixture
+def hub():
+    if url := os.environ.get("WORKSHOP_TEST_URL"):
+        command = os.environ["WORKSHOP_TEST_RESTART"]
+        yield SimpleNamespace(
+            url=url.rstrip("/"),
+            password=os.environ["WORKSHOP_TEST_PASSWORD"],
+            teacher_password=os.environ["WORKSHOP_TEST_TEACHER_PASSWORD"],
+            restart=lambda: subprocess.run(command, shell=True, check=True),
+        )
+        return
+    with temporary_server_folder() as folder, ExitStack() as running:
+        (course := folder / "course").mkdir()
+        for name in ("lessons", "checks", "docs"):
+            (course / name).symlink_to(ROOT / name)
+        (config := folder / "config.py").write_text(
+            f"load_subconfig({str(WORKSHOP / 'jupyterhub_config.py')!r})\n"
+            f"c.SimpleLocalProcessSpawner.environment['AURORA_LAB_COURSE'] = {str(course)!r}\n"
+        )
+        url = running.enter_context(run_hub(folder, config)).url
+
+        def restart():
+            running.close()
+            running.enter_context(run_hub(folder, config, urlsplit(url).port))
+
+        password, teachers = ((folder / name).read_text() for name in ("password", "teacher-password"))
+        yield SimpleNamespace(url=url, password=password, teacher_password=teachers, restart=restart)
+
+
+@pytest.fixture
+def open_browser(hub):
+    """Return a function that opens the hub's address in a browser without cookies."""
+    with sync_playwright() as playwright:
+        browser = playwright.chromium.launch(executable_path=require_chromium(), args=CHROMIUM_ARGUMENTS)
+        expect.set_options(timeout=TIMEOUT_SECONDS * 1000)
+
+        def open_page():
+            context = browser.new_context(viewport={"width": 1400, "height": 1600})
+            context.add_init_script(RELOAD_IF_A_SCRIPT_IS_DROPPED)
+            page = context.new_page()
+            page.set_default_timeout(TIMEOUT_SECONDS * 1000)
+            page.goto(hub.url)
+            return page
+
+        yield open_page
+        browser.close()
+
+
+def sign_in(page, name, password):
+    page.locator("#username_input").fill(name)
+    page.locator("#password_input").fill(password)
+    page.locator("#login_submit").click(no_wait_after=True)
+    return page
+
+
+def click(page, name):
+    page.get_by_role("button", name=name, exact=True).click()
+
+
+def notice(page):
+    return page.locator("#aurora-lab-class")
+
+
+def find_row(teacher, name):
+    return teacher.locator("#rows tr", has=teacher.get_by_role("button", name=name, exact=True))
+
+
+def answer_first_exercise(page, answer):
+    run_cell(page, find_code_cell(page, "from aurora_lab import lab"))
+    run_cell(page, given := find_code_cell(page, "describe_db_engine_versions"))
+    expect(given.locator(".jp-InputPrompt")).to_have_text(re.compile(r"\[\d+\]"))
+    run_cell(page, find_code_cell(page, "version = ..."), answer)
+
+
+def type_into(page, cell_text, source):
+    find_code_cell(page, cell_text).locator(".cm-content").click()
+    page.keyboard.press("Control+A")
+    page.keyboard.insert_text(source)
+
+
+def download(teacher, link, path):
+    with teacher.expect_download() as started:
+        teacher.get_by_role("link", name=link).click()
+    started.value.save_as(path)
+    return path
+
+
+def is_up(url):
+    with suppress(OSError), urllib.request.urlopen(f"{url}/services/class/room", timeout=5):
+        return True
+    return False
+
+
+def help_stuck_learner(teacher, ben):
+    answer_first_exercise(ben, 'version = "<b>newest</b>"')
+    expect_output(find_code_cell(ben, 'lab.check("00.1")'), "✗")
+    expect(find_row(teacher, "Ben")).to_contain_text("✗1")
+    find_code_cell(ben, "newest").locator(".cm-content").click()
+    click(ben, "Ask for help")
+    expect(teacher.locator("#rows tr").first).to_contain_text("asks for help with 00.1")
+    click(teacher, "Ben")
+    expect(teacher.locator("#answer")).to_have_text('version = "<b>newest</b>"')
+    expect(teacher.locator("#card")).to_contain_text(re.compile("✗.*00.1"))
+
+    with teacher.context.expect_page() as opened:
+        teacher.get_by_role("link", name="Open their JupyterLab").click()
+    visit = opened.value
+    visit.get_by_role("button", name="Authorize").click()
+    expect(notice(visit)).to_contain_text("This is the JupyterLab of ben")
+    expect(notice(ben)).to_contain_text("Your teacher has your JupyterLab open")
+    type_into(ben, 'engine = "aurora-postgres"', "engine = 'unsaved by Ben'")
+    type_into(visit, "newest", RIGHT_ANSWER)
+    visit.keyboard.press("Control+S")
+    run_cell(ben, find_code_cell(ben, RIGHT_ANSWER))
+    expect(find_row(teacher, "Ben")).to_contain_text("✓")
+    expect(find_code_cell(visit, "unsaved by Ben")).to_be_attached()
+    assert [page.locator(".jp-Dialog").count() for page in (ben, visit)] == [0, 0]
+    visit.close()
+    click(teacher, "Mark as helped")
+    expect(notice(ben)).not_to_contain_text("asked for help")
+
+
+def bring_latecomer_to_exercise(teacher, cy):
+    type_into(cy, "version = ...", "version = 'mine, unsaved'")
+    click(teacher, "Cy")
+    teacher.locator("#own-goal").select_option("00.4")
+    teacher.once("dialog", lambda dialog: dialog.accept())
+    click(teacher, "Move them")
+    click(teacher, "Close")
+    expect(notice(cy)).to_contain_text("go to exercise 00.4")
+    expect(notice(cy)).to_be_in_viewport(ratio=1)
+    click(cy, "Go there")
+    expect(find_row(teacher, "Cy")).to_contain_text("moved to 00.4")
+    expect(notice(cy)).to_be_hidden()
+    sql = "create table notes (note text); insert into notes values ('volume'), ('instance'), ('endpoint');"
+    run_cell(cy, find_code_cell(cy, 'sql = """'), f"sql = {sql!r}\nlab.query(cluster_endpoint, sql)")
+    expect_output(find_code_cell(cy, 'lab.check("00.4")'), "✓")
+    expect(find_row(teacher, "Cy")).to_contain_text("✓")
+
+
+@pytest.mark.browser
+@pytest.mark.slow
+@pytest.mark.timeout(3600)
+def test_workshop_from_sign_in_to_grades(hub, open_browser, tmp_path):
+    teacher = sign_in(open_browser(), "teacher", hub.teacher_password)
+    expect(teacher).to_have_url(re.compile("/services/class/"))
+    room = teacher.context.new_page()
+    room.goto(f"{hub.url}/services/class/room")
+    expect(room.locator("#join")).to_contain_text(f"Open {hub.url} Password {hub.password}")
+
+    anna, ben = (sign_in(open_browser(), name, hub.password) for name in ("Anna", "Ben"))
+    expect(find_row(teacher, "Anna")).to_be_visible()
+    cy = sign_in(open_browser(), "anna ", hub.password)
+    expect(cy.locator(".login_error")).to_contain_text("That name is taken")
+    bring_latecomer_to_exercise(teacher, sign_in(cy, "Cy", hub.password))
+    cy.close()
+    answer_first_exercise(anna, RIGHT_ANSWER)
+    expect(find_row(teacher, "Anna")).to_contain_text("✓")
+    expect(notice(anna)).to_be_hidden()
+    help_stuck_learner(teacher, ben)
+    ben.close()
+
+    teacher.locator("#goal").select_option("03")
+    click(teacher, "Move the class")
+    for page in (teacher, room):
+        expect(page.locator("#title")).to_contain_text("03 Cluster and endpoints")
+    click(anna, "Go there")
+    expect(notice(anna)).to_be_hidden()
+    expect(anna.locator("#jp-main-dock-panel .lm-mod-current")).to_contain_text("03_")
+    expect(find_row(teacher, "Anna")).to_contain_text("moved to 03")
+    anna.close()
+
+    hub.restart()
+    eventually(lambda: is_up(hub.url), "the hub is back", TIMEOUT_SECONDS)
+    teacher.locator("#lesson").fill("0")
+    expect(teacher.locator("#title")).to_contain_text("00 Start here")
+    expect(teacher.locator("#rows .right", has_text="✓")).to_have_count(3)
+    click(teacher, "Ben")
+    click(teacher, "Let them back in")
+    expect(teacher.locator("#result")).to_contain_text("code")
+    new_laptop = sign_in(open_browser(), "Ben", teacher.locator("#result").inner_text().split()[-1])
+    expect(notice(new_laptop)).to_contain_text("go to lesson 03")
+    new_laptop.close()
+    click(teacher, "Close")
+
+    attendance = download(teacher, "Download attendance", tmp_path / "attendance.csv")
+    rows = csv.DictReader(attendance.read_text(encoding="utf-8-sig").splitlines())
+    assert [(row["learner"], row["exercises"]) for row in rows] == [
+        ("Anna", "00.1"),
+        ("Ben", "00.1"),
+        ("Cy", "00.4"),
+    ]
+    notebooks = download(teacher, "Download all notebooks", tmp_path / "notebooks.zip")
+    teacher.context.close()
+    with ZipFile(notebooks) as archive:
+        cells = json.loads(archive.read(f"Cy/aurora-lab/{NOTEBOOK}"))["cells"]
+    assert "version = 'mine, unsaved'" in ["".join(cell["source"]) for cell in cells]
+    command = [
+        sys.executable,
+        "-m",
+        "aurora_lab.cli",
+        "grade",
+        notebooks,
+        "--lesson",
+        "00",
+        "--report",
+        tmp_path / "out",
+    ]
+    result = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, result.stderr
+    _, *grades = csv.reader((tmp_path / "out" / "grades.csv").read_text(encoding="utf-8-sig").splitlines())
+    earned = [(name, exercise) for name, _, exercise, points, *_ in grades if float(points)]
+    assert earned == [("Anna", "00.1"), ("Ben", "00.1"), ("Cy", "00.4")]
