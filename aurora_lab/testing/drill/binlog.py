@@ -454,11 +454,12 @@ class BinlogRecorder(Recorder):
         ):
             yield held
 
-    def interrupt_transaction(self, target: Target) -> Point | None:
+    def interrupt_transaction(self, target: Target) -> tuple[Point | None, float]:
         with self._hold(target) as held:
             if held is None:
-                return None
+                return None, 0.0
             session, point = held
+            struck_at = time.time()
             with suppress(RegionError):  # the session has just ended
                 self._query_writer("KILL %s", session)
             # KILL is asynchronous: a session that got the lock now could still commit.
@@ -466,7 +467,7 @@ class BinlogRecorder(Recorder):
                 lambda: [session] not in self._query_writer(SESSIONS_SQL, self._cluster.login.user, "%"),
                 TRANSACTION_WAIT_SECONDS,
             )
-            return point
+            return point, struck_at
 
     def terminate_sessions(self) -> None:
         for (session_id,) in self._query_writer(SESSIONS_SQL, self._cluster.login.user, "%"):

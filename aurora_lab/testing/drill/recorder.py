@@ -199,9 +199,10 @@ class Recorder(ABC):
         """
 
     @abstractmethod
-    def interrupt_transaction(self, target: Target) -> Point | None:
-        """Terminate a session at a position before its commit. Return the point, or None if no session got there.
+    def interrupt_transaction(self, target: Target) -> tuple[Point | None, float]:
+        """Terminate a session at a position before its commit. Return the point and the time just before.
 
+        The point is None if no session got there.
         If the commit follows a write without another request, the point after that write is BEFORE_COMMIT.
         """
 

@@ -442,18 +442,19 @@ class TriggerRecorder(Recorder):
                 is_committing = session in execute(LOCK_WAITERS_SQL, Point.BEFORE_COMMIT)
                 yield session, Point.BEFORE_COMMIT if is_committing else point
 
-    def interrupt_transaction(self, target: Target) -> Point | None:
+    def interrupt_transaction(self, target: Target) -> tuple[Point | None, float]:
         with self._hold(target) as held:
             if held is None:
-                return None
+                return None, 0.0
             session, point = held
+            struck_at = time.time()
             self._query_writer("SELECT pg_terminate_backend(%s)", session)
             # The signal is asynchronous: a session that got its lock now could still commit.
             wait_until(
                 lambda: not self._query_writer("SELECT 1 FROM pg_stat_activity WHERE pid = %s", session),
                 TRANSACTION_WAIT_SECONDS,
             )
-            return point
+            return point, struck_at
 
     def terminate_sessions(self) -> None:
         # In a notebook that is being graded, this statement runs as the program's user.

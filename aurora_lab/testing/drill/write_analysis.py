@@ -64,7 +64,8 @@ class WriteAnalyzer:
         recorder = self._recorder
         begin = context.started_at
         self._calm_since = end
-        outcome.gap = recorder.longest_write_gap(begin, end)
+        # Until the interruption, the drill itself has held the program.
+        outcome.gap = recorder.longest_write_gap(max(begin, context.interrupted_at), end)
         counts = recorder.transactions_per_bucket(begin - STEADY_SECONDS, end, BUCKET_SECONDS)
         bucket_count = max(1, int((end - begin + STEADY_SECONDS) / BUCKET_SECONDS))
         outcome.transactions = [counts.get(bucket, 0) for bucket in range(bucket_count)]

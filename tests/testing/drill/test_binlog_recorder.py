@@ -375,7 +375,7 @@ def test_interruption_never_misses_a_short_transaction(logs_statements):
             kind = tuple(write.digest for write in list_writes(recorder.row_changes(0)[:2]))
             for position in [Position(kind, Point.DURING_WRITE), Position(kind, Point.BEFORE_COMMIT)] * 10:
                 assert (
-                    recorder.interrupt_transaction(Target(position, kind, 30, all_kinds=[kind]))
+                    recorder.interrupt_transaction(Target(position, kind, 30, all_kinds=[kind]))[0]
                     == position.point
                 )
     assert failed_at == ["INSERT t VALUES (2)", "COMMIT"] * 10

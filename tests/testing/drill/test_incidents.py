@@ -33,7 +33,7 @@ class Recorder:
 
     def interrupt_transaction(self, target):
         self._changes.append(("interrupt", {}))
-        return target.position.point if self.finds_transaction else None
+        return target.position.point if self.finds_transaction else None, 0.0
 
     @contextmanager
     def withhold_commit_acks(self, _unacknowledged, seconds, target):

@@ -453,8 +453,8 @@ def test_transaction_is_interrupted_at_the_chosen_statement(shared_cluster: Prog
                 Position(kind, Point.DURING_WRITE),
                 Position(kind, Point.BEFORE_COMMIT),
             ):
-                assert recorder.interrupt_transaction(Target(position, kind, 30)) == position.point
-        assert recorder.interrupt_transaction(Target(position, kind, 0.1)) is None
+                assert recorder.interrupt_transaction(Target(position, kind, 30))[0] == position.point
+        assert recorder.interrupt_transaction(Target(position, kind, 0.1))[0] is None
         recorder.stop()
     assert failed_at == statements[1:]
 

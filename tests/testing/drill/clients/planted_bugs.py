@@ -85,7 +85,7 @@ def store(connection, kind, bug):
             print("error at", step, type(error).__name__, flush=True)
             failed = failed if step is None else step
             connection = None
-            time.sleep(0.1)
+            time.sleep(0 if bug else 0.1)  # an immediate retry is the hardest to place after the fault
     connection.commit()
     sys.stdout.write(f"confirmed orders {values['key']}\n")
     sys.stdout.flush()
