@@ -215,7 +215,8 @@ lab.reveal("09.3")
 # ### 09.3 Make the query cheaper
 #
 # Use `parcels.query("...")` to create an index that helps it, named `parcel_address`. The rest of the cell measures
-# the monthly saving at **10 queries a second**. Guess it first.
+# the monthly saving at **10 queries a second**. Guess it first. (An undo empties the lab's cache. After one, the query
+# reads every page, and so more than above.)
 
 # %% exercise="09.3"
 before = meter.execute(LOOKUP).reads

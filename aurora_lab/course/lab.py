@@ -31,6 +31,7 @@ from aurora_lab.course.display.cards import (
     CardRow,
     DisplayedCard,
     Status,
+    build_not_run_card,
     format_passed_title,
     with_checkpoint_notice,
     with_outside_work_notice,
@@ -177,14 +178,8 @@ class Lab(LabHelpers, MySqlHelpers):
         title = f"{exercise} {metadata['title']}: {'solved earlier' if last_passed else 'not checked'}"
         if runner and standing.is_overtaken and (standing.is_edited or last_passed <= standing.answered_at):
             return runner.ask_to_go_back(exercise, title)
-        if standing.is_edited:
-            advice = "You have edited your answer since it ran. Run it again."
-            return Card(Status.INFO, title, (("", advice),), rerun_button="Run my answer")
-        if standing.is_unfinished and not standing.is_overtaken:
-            advice = (
-                "The cell between your answer and this check hasn't run since your answer did. Run it first."
-            )
-            return Card(Status.INFO, title, (("", advice),))
+        if standing.is_edited or (standing.is_unfinished and not standing.is_overtaken):
+            return build_not_run_card(title, is_edited=standing.is_edited)
         record.record_evidence(exercise, self._collect_evidence(metadata))
         if is_being_graded(self._home):  # The request raises unless the check passes.
             self._checker.request(op="check", exercise=exercise)

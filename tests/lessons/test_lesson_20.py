@@ -97,7 +97,7 @@ def test_second_rule_must_open_nothing_else(change: dict[str, object], mistake: 
 def test_group_role_and_waiting_for_the_lag_metric_pass() -> None:
     with start_learner_kernel("20") as kernel:
         kernel.solutions |= {"answer-20-4": GROUP_ROLE, "answer-20-6": WAIT_FOR_LAG_METRIC}
-        kernel.solve_up_to("20.5")
+        kernel.solve("20.4")
         assert ": passed" in kernel.check("20.4")
-        kernel.solve_up_to("20.7")
+        kernel.solve("20.6")
         assert ": passed" in kernel.check("20.6")

@@ -43,6 +43,7 @@ def test_lesson_is_done_from_the_top_after_its_last_exercise_was_set_up():
         kernel.answer("00.6")
         assert ": passed" in kernel.check("00.6")
         assert 'lab.set_up("00.2")' in kernel.check("00.2")
+        assert "The lab can't go back to 00.2" in kernel.answer("00.2").text
         assert not kernel.answer("00.2").error
         kernel.check("00.2")
         assert set(ProgressLog(kernel.region.home).solved_exercises()) == {"00.2", "00.6"}

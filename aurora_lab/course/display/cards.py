@@ -159,6 +159,15 @@ def build_unchecked_card(exercise: str, title: str) -> Card:
     return Card(Status.PENDING, f"{exercise} {title}: not checked yet", (("", goal),))
 
 
+def build_not_run_card(title: str, *, is_edited: bool) -> Card:
+    """Return the card of a check whose answer has been edited, or else still needs the given cell below it."""
+    if is_edited:
+        advice = "You have edited your answer since it ran. Run it again."
+        return Card(Status.INFO, title, (("", advice),), rerun_button="Run my answer")
+    advice = "The cell between your answer and this check hasn't run since your answer did. Run it first."
+    return Card(Status.INFO, title, (("", advice),))
+
+
 def _punctuate(label: str) -> str:
     return label if label.endswith("?") else f"{label}:"
 

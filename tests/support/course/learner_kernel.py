@@ -119,6 +119,14 @@ class LearnerKernel:
             output = self.run(self.solutions[cell.id], cell.id)
             assert not output.error, output.text
 
+    def solve(self, exercise: str) -> None:
+        """Run the cells up to the exercise's check."""
+        self.solve_up_to(exercise)
+        for cell_id in (self.cells[self._solved_count].id, *self.cells_before_check(exercise)):
+            self._solved_count += 1
+            output = self.run(self.solutions[cell_id], cell_id)
+            assert not output.error, output.text
+
 
 @contextmanager
 def start_learner_kernel(lesson: str, *, names_notebook: bool = True) -> Iterator[LearnerKernel]:

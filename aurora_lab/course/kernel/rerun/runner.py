@@ -189,7 +189,7 @@ class CellRunner:
         return find_standing(self._home, self.cells, self._history.read(), exercise, variables)
 
     def ask_to_go_back(self, exercise: str, title: str) -> Card:
-        """Return the card of a check that later cells have overtaken. Running the answer confirms."""
+        """Return the card of a check that later cells have overtaken. Running the answer confirms an undo."""
         answers = [
             cell for cell in self.cells.cells.values() if (cell.role, cell.exercise) == ("answer", exercise)
         ]
@@ -197,7 +197,7 @@ class CellRunner:
         runs = self._history.read()
         first = self._history.find_first_undone(runs, cell) or 0
         preview, _ = self._history.preview(runs, first)
-        self._question = Question(cell.id, preview, is_run_all=False)
+        self._question = Question(cell.id, preview, is_run_all=False) if can_roll_back(preview) else None
         later = _list_later_exercises(cell, runs[first:])
         return messages.overtaken_card(title, messages.question_card(cell, later, preview, is_skipped=False))
 
@@ -325,7 +325,8 @@ class CellRunner:
     def _begin_correction(self, cell: LessonCell, source: str, runs: list[CellRun]) -> bool:
         """If the edit leaves the last run's experiment as it is, keep that run, and return True."""
         *earlier, last = runs
-        if cell.role == "answer" and self._completed_cell == cell.id == last.cell_id and last.changes_region:
+        is_current = self._completed_cell == cell.id == last.cell_id and last.period
+        if cell.role == "answer" and is_current and last.changes_region:
             self._correction = plan_correction(
                 self._shell.transform_cell(last.source),
                 self._shell.transform_cell(source),
