@@ -6,6 +6,8 @@ import sys
 from pathlib import Path
 from typing import Any
 
+from jupyterhub.services.service import Service  # type: ignore[import-untyped]
+
 SIGN_IN_HINT = (
     "Username: a name that nobody else here has, such as your first and last name. It is yours for the whole course, "
     "in this browser. Password: the one that your teacher shows."
@@ -27,14 +29,17 @@ def configure_class(config: Any, folder: Path, url: str, listen: str = "") -> No
         environment["CLASS_PASSWORD"] = config.SharedPasswordAuthenticator.get("user_password", "")
     hub.default_url = _find_landing_page
     hub.service_check_interval = 0  # The check only logs, and raises if it runs while the hub is stopping.
-    service = {
+    service: dict[str, Any] = {
         "name": "class",
         "url": url,
         "command": [sys.executable, "-P", "-m", "aurora_lab.cli.teaching.class_service", str(folder), listen],
         "environment": environment,
         "oauth_no_confirm": True,
-        "timeout": 300,  # The hub exits if the service is late, and a first start can keep the machine busy.
     }
+    # The hub exits if the service is late, and a first start can keep the machine busy. The Helm chart's JupyterHub 5
+    # refuses this setting.
+    if Service.class_traits().get("timeout"):
+        service["timeout"] = 300
     hub.services = [service, *hub.get("services", [])]
 
 

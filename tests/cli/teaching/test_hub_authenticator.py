@@ -140,3 +140,12 @@ def test_schools_authenticator_inherits_no_password_teacher_or_open_door(tmp_pat
     config = load_config(folder)
     assert (config.JupyterHub.authenticator_class, dict(config.Authenticator)) == ("pam", {})
     assert [(each["name"], each["environment"]) for each in config.JupyterHub.services] == [("class", {})]
+
+
+@pytest.mark.extended
+def test_service_has_no_timeout_on_the_helm_charts_jupyterhub_which_refuses_it(load_config, monkeypatch):
+    from jupyterhub.services.service import Service
+
+    assert load_config().JupyterHub.services[0]["timeout"] == 300
+    monkeypatch.setattr(Service, "class_traits", dict)
+    assert "timeout" not in load_config().JupyterHub.services[0]
