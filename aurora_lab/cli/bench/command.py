@@ -17,6 +17,7 @@ from rich.console import Console
 
 from aurora_lab.cli.bench import (
     backups,
+    classroom,
     console,
     failover,
     learner,
@@ -54,6 +55,7 @@ BENCHMARKS: dict[str, Callable[[BenchRegion], Iterable[ResultRow]]] = {
     "savepoints": savepoints.measure_savepoints,
     "drill": failover.measure_drill_accuracy,
     "console": console.measure_console,
+    "class": classroom.measure_class,
 }
 DISK_BENCHMARKS = frozenset({"volume", "backups", "savepoints"})
 """Benchmarks that depend on flushes or fill a disk. The others run in memory if possible."""
@@ -70,7 +72,7 @@ DISK_BENCHMARKS = frozenset({"volume", "backups", "savepoints"})
 @click.option(
     "--large",
     is_flag=True,
-    help="Also run the slow cases: big loads, many readers, many tables, idle memory.",
+    help="Also run the slow cases: big loads, many readers, many tables, idle memory, 1,000 learners.",
 )
 @click.option("--json", "as_json", is_flag=True, help="Print the results as JSON.")
 @click.option(
