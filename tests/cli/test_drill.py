@@ -190,6 +190,7 @@ def test_options_that_cannot_work_are_refused_before_a_cluster_is_made(run_cli, 
     assert message in result.stderr
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("check", "message"),
     [

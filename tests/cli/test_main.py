@@ -121,6 +121,7 @@ def test_status_json_passes_on_lab_api_response(run_cli: RunCli, shop: StubLabAp
     assert state["url"] == shop.url
 
 
+@pytest.mark.extended
 def test_start_on_running_region_sets_scale_only_if_given(run_cli: RunCli, region: StubLabApi) -> None:
     again = run_cli("start")
     assert again.exit_code == 0

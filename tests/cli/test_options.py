@@ -27,7 +27,7 @@ from aurora_lab.testing.drill.outcome import Limits
 from support.fakes.lab_api import cluster_status
 from support.fakes.script import patch_everywhere, patch_imports
 
-pytestmark = [pytest.mark.usefixtures("home", "workspace")]
+pytestmark = [pytest.mark.extended, pytest.mark.usefixtures("home", "workspace")]
 
 
 class Reached(BaseException):

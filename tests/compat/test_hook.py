@@ -23,6 +23,8 @@ from aurora_lab.course.scenarios.cluster import LabCluster
 from support import ROOT
 from support.commands import run_command
 
+pytestmark = pytest.mark.extended
+
 RELEASED_MODULES = Path(__file__).with_name("released_modules.txt").read_text(encoding="utf-8").split()
 
 # The names that the releases 0f9fba8, e6aeac2, 361d4cf6 and 0f7fcccb import, keyed by module of aurora_lab. `lab` is
@@ -141,7 +143,6 @@ def test_hook_imports_only_its_tables() -> None:
     ]
 
 
-@pytest.mark.extended
 def test_module_with_old_names_keeps_its_loader_and_runs_with_python_m() -> None:
     program = (
         "from aurora_lab.models import money; print(type(money.__loader__), type(money.__spec__.loader))"
@@ -160,7 +161,6 @@ def test_old_names_work_after_the_package_is_imported_again() -> None:
     assert run_command([sys.executable, "-c", program]).stderr == ""
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("first_import", ["", "import aurora_lab"])
 def test_old_names_work_in_modules_that_pytest_rewrites(first_import: str, tmp_path: Path) -> None:
     (tmp_path / "test_old.py").write_text(
@@ -193,13 +193,11 @@ def test_old_and_new_path_import_the_same_module_object() -> None:
     assert import_module("aurora_lab.region.home") is import_module("aurora_lab.common.home")
 
 
-@pytest.mark.extended
 def test_python_m_runs_a_module_by_its_old_path() -> None:
     result = run_command([sys.executable, "-m", "aurora_lab.region.daemon", "--help"], check=True)
     assert "--home" in result.stdout
 
 
-@pytest.mark.extended
 def test_leftover_pycache_folder_does_not_hide_a_moved_package(tmp_path: Path) -> None:
     """`git pull` leaves the old folders behind, because they hold ignored files."""
     (tmp_path / "programs/fixtures/__pycache__").mkdir(parents=True)

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import re
 
+import pytest
+
 from support.console_client import ConsoleClient
 from support.fakes.region import OTHER_REGION, FakeRegion, open_other_region
 
 
+@pytest.mark.extended
 def test_pages_of_a_second_region_show_its_databases_and_link_only_to_it(
     console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:

@@ -42,6 +42,7 @@ def relative_links(page: str) -> list[str]:
     return [link for link in targets if not link.startswith("https://")]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("page", PAGES)
 def test_relative_links_point_to_existing_files_and_headings(page: str) -> None:
     for link in relative_links(page):

@@ -26,7 +26,7 @@ OLD_METHOD = re.compile(
 )
 LAST_BASIC_LESSON = "09"
 
-pytestmark = pytest.mark.parametrize("number", PLACES.lesson_numbers())
+pytestmark = [pytest.mark.extended, pytest.mark.parametrize("number", PLACES.lesson_numbers())]
 
 
 def read_code(number: str, *, with_extras: bool) -> str:

@@ -117,6 +117,7 @@ def test_call_runs_with_everything_that_a_process_inherits_from_its_caller(folde
     }
 
 
+@pytest.mark.extended
 @needs_server
 @pytest.mark.parametrize(
     "variables",

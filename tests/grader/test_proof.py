@@ -54,6 +54,7 @@ def test_wrong_answer_runs_in_the_answer_cell_of_the_kernels_notebook(collector,
     ]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("errors", "failure", "runs"),
     [

@@ -148,6 +148,7 @@ def test_edits_that_remove_no_code_make_the_grader_repeat_and_drop_none(lesson):
         assert count_lines(list_sources(learner.edited, lesson)) == written, (seed, made)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("lesson", LESSONS)
 def test_unedited_notebook_needs_no_second_run(lesson):
     solved = notebooks.read(find_places().solved_notebook_path(lesson))

@@ -29,6 +29,8 @@ from support.fakes.script import patch_imports
 from support.releases.commits import RELEASES
 from support.releases.notebooks import copy_released, list_released_lessons, read_released
 
+pytestmark = pytest.mark.extended
+
 PLACES = find_places()
 EDIT = ("print(rds.meta.endpoint_url)", 'print("At", rds.meta.endpoint_url)')
 
@@ -65,7 +67,6 @@ def list_code(notebook):
     ]
 
 
-@pytest.mark.extended
 def test_build_archives_each_edition_that_it_replaces(course):
     handed_out = [
         edit_and_build(course, "lab.map()  # shows", f"lab.map()  # shows{week % 10}") for week in range(11)
@@ -124,7 +125,6 @@ def test_notebooks_that_an_instructor_archived_by_hand_are_still_editions(course
     assert read_solutions(edition, "00") == read_answers(read_released("ca812e08", "00", "solutions"))
 
 
-@pytest.mark.extended
 @pytest.mark.parametrize("release", RELEASES)
 def test_released_notebook_is_marked_on_its_own_cells_and_exercises(release):
     for lesson in list_released_lessons(release):

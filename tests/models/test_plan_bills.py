@@ -14,6 +14,8 @@ from aurora_lab.models.plan_bills import PlanBills, bill_plan
 from aurora_lab.models.plan_table import PlanError, PlanTable
 from aurora_lab.models.price_book import price_book
 
+pytestmark = pytest.mark.extended
+
 LARGE = 'instances = [ { class = "db.r6g.large" } ]\n'
 CLUSTER = f"[cluster]\nstorage_gb = 100\n{LARGE}"
 IRELAND = f'region = "eu-west-1"\n{CLUSTER}[prices]\n"db.r6g.large" = 0.3\nstorage.standard = 0.11\n'

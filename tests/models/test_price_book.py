@@ -11,6 +11,8 @@ from aurora_lab.emulator.controlplane.simple_resources.instance_classes import v
 from aurora_lab.models.price_book import PriceBookError, item_unit, parse_price_book, price_book
 from aurora_lab.models.usage import DPUS_PER_BYTE_READ, DPUS_PER_BYTE_WRITTEN
 
+pytestmark = pytest.mark.extended
+
 ROW = '{ item = "io.standard", price = 0.20, unit = "million I/Os", date = "2026-07-28" }'
 
 

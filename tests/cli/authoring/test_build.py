@@ -49,7 +49,6 @@ def source_and_lesson(request: pytest.FixtureRequest, places: CoursePaths) -> tu
 
 
 @pytest.mark.parametrize("number", LESSON_NUMBERS)
-@pytest.mark.essential
 def test_committed_notebooks_match_their_source(places: CoursePaths, number: str) -> None:
     assert build_lesson_files(places, number, check=True) == []
 

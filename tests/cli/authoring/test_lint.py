@@ -78,6 +78,7 @@ def _remove_citations(source: LessonSource) -> LessonSource:
     return dataclasses.replace(source, cells=tuple(cells))
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("mutate", "message"),
     [

@@ -222,6 +222,7 @@ def test_kernel_that_fails_gets_one_error_and_is_disconnected(run_cli, lab, erro
     assert (lab.channels[-1], lab.opened) == ("stop", [])
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("response", "cause"),
     [(OSError("refused"), "refused"), (ValueError("no JSON"), "no JSON"), ({}, "'kernel'")],

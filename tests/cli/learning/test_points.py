@@ -216,6 +216,7 @@ rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="{name}")"""
     assert "".join(card[0] for card in cards.values()) == f"✓{'○' * (len(cards) - 2)}•", cards
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [

@@ -19,10 +19,9 @@ from support import ROOT, marks
 from support.fakes.lab_api import RunCli
 from support.fakes.script import patch_everywhere, patch_imports
 
-pytestmark = [marks.isolated_cli, pytest.mark.user]
+pytestmark = [pytest.mark.extended, marks.isolated_cli, pytest.mark.user]
 
 
-@pytest.mark.extended
 def test_doctor_passes_on_this_machine_without_creating_home(run_cli: RunCli, home: Home) -> None:
     result = run_cli("doctor")
     assert result.exit_code == 0, result.output

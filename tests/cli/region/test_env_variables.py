@@ -79,6 +79,7 @@ def test_deactivation_restores_original_environment(before: dict[str, str], path
         assert deactivation_change(HOME, TOOLS, environment).apply(environment) == before
 
 
+@pytest.mark.extended
 @given(environments)
 def test_deactivation_outside_lab_shell_changes_nothing(before: dict[str, str]) -> None:
     before = {**before, "PATH": "/usr/bin", "AWS_ACCESS_KEY_ID": "AKIDREAL"}

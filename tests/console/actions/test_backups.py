@@ -1,5 +1,7 @@
 """The forms that copy a cluster are filled in with its settings."""
 
+import pytest
+
 SETTINGS = {
     "ServerlessV2ScalingConfiguration": {"MinCapacity": 1.5, "MaxCapacity": 7.0},
     "StorageType": "aurora-iopt1",
@@ -13,6 +15,7 @@ SIZE = {
 }
 
 
+@pytest.mark.extended
 def test_forms_start_from_the_settings_of_the_source(console_client, fake_lab):
     fake_lab.create_cluster("shop", instances=0, **SETTINGS)
     fake_lab.add_instance("shop", "writer", DBInstanceClass="db.serverless")

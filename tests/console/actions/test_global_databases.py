@@ -9,6 +9,7 @@ from support.console_client import ConsoleClient, text_of
 from support.fakes.region import OTHER_REGION, FakeRegion, open_other_region
 
 
+@pytest.mark.extended
 def test_add_region_creates_the_global_database_and_a_secondary_cluster(
     console_client: ConsoleClient, fake_lab: FakeRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from support.console_client import CONFIRMED, ConsoleClient
 from support.fakes.region import FakeRegion
 from support.waiting import eventually
@@ -21,6 +23,7 @@ def test_reader_is_added_and_becomes_the_writer_in_a_failover(
     eventually(lambda: fake_lab.writer_id("shop") == "shop-instance-1", "the selected reader is the writer")
 
 
+@pytest.mark.extended
 def test_first_serverless_reader_sets_the_clusters_capacity(
     console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:
@@ -69,6 +72,7 @@ def test_rds_instance_fails_over_by_rebooting(console_client: ConsoleClient, fak
     eventually(lambda: fake_lab.describe_instance()["AvailabilityZone"] != zone, "the standby has taken over")
 
 
+@pytest.mark.extended
 def test_read_replica_is_listed_under_its_source_until_it_is_promoted(
     console_client: ConsoleClient, fake_lab: FakeRegion
 ) -> None:

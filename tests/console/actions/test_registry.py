@@ -318,6 +318,7 @@ def test_refused_call_rolls_back_the_earlier_ones(console, assert_expected, acti
     assert_expected(console.rollback(action, values, refused))
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("action", "values", "message"),
     [

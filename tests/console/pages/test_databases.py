@@ -43,6 +43,7 @@ def test_menu_depends_on_the_selected_row(console_client: ConsoleClient, fake_la
     assert console_client.get("databases").text("#actions .menu-items") == "Select a database first."
 
 
+@pytest.mark.extended
 def test_aurora_read_replica_and_its_source_have_their_roles_and_all_tabs(
     console_client: ConsoleClient, fake_lab: FakeRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:

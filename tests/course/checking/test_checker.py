@@ -63,7 +63,6 @@ def checker(home: Home) -> Iterator[CheckerClient]:
     checker.close()
 
 
-@pytest.mark.essential
 def test_check_that_prints_to_stdout_still_returns_verdict(checker: CheckerClient) -> None:
     verdict = checker.request(op="check", exercise="99.1", evidence={"x": 4})
     assert (verdict["passed"], verdict["name"], verdict["seen"]) == (False, "not-three", "x is 4")

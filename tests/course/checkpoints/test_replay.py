@@ -62,6 +62,7 @@ def test_given_cell_between_answer_and_check_belongs_to_the_previous_exercise():
     assert "app.rebalance(renew)" in plan("07.6", Stop.PREVIOUS_CHECK).cells[-1].source
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("number", PLACES.lesson_numbers())
 def test_replay_records_nothing_and_omits_the_exercises_solution(number):
     lesson = load_lesson(PLACES.checks_path(number))

@@ -61,6 +61,7 @@ def shell(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Any:
             value.close()
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("lesson", find_places().lesson_numbers())
 def test_every_lesson_can_be_resumed_at_its_end(lesson: str, shell: Any, tmp_path: Path) -> None:
     home = Home(tmp_path)

@@ -262,6 +262,7 @@ def test_unparsable_answer_is_passed_to_kernel_unchanged(source: str) -> None:
     assert {item.role for item in blocks["00.1"].before_answer} == {"given", "prediction"}
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("number", PLACES.lesson_numbers())
 def test_learner_and_solved_notebooks_run_unchanged_in_cell_order(number: str) -> None:
     original = notebooks.read(PLACES.notebook_path(number))

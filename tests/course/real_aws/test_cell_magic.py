@@ -213,6 +213,7 @@ def fact_figures(row: str) -> set[float]:
     return {float(figure) for figure in re.findall(r"\d+\.\d+", load_facts().get(row).text)}
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("size", "price"), [*AURORA_PRICES.items(), *RDS_PRICES.items()])
 def test_each_instance_price_matches_dated_fact(size: str, price: Price) -> None:
     dollars, row = float(price.price), price.fact

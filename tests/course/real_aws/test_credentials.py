@@ -23,7 +23,7 @@ from aurora_lab.emulator.client.environment import activation_change
 from aurora_lab.emulator.client.launchers import lab_bin_folders
 from support.course.aws_environment import patch_plain_shell
 
-pytestmark = pytest.mark.usefixtures("no_network")
+pytestmark = [pytest.mark.extended, pytest.mark.usefixtures("no_network")]
 
 START_URL = "https://example.awsapps.com/start"
 CONFIG = f"""

@@ -147,6 +147,7 @@ def test_emulated_account_uses_dummy_keys_despite_real_ones_in_environment(
     assert account.rds._get_credentials().access_key == DUMMY_KEY
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("profile", "variables", "expected"),
     [
@@ -202,6 +203,7 @@ def test_region_option_limits_aws_check_to_that_region(
     assert requested_regions == [regions]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("error", "error_class", "message"),
     [

@@ -219,6 +219,7 @@ def test_teardown_retries_with_backoff_after_connection_errors(
     assert clock.sleeps[:3] == [30, 60, 120], "each pause is longer than the last"
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("code", "status"), [("Throttling", 400), ("RequestLimitExceeded", 400), ("Oops", 500), ("Oops", 503)]
 )

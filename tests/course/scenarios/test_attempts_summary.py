@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
+
 from aurora_lab.course.scenarios.attempts import Attempts
 
 
+@pytest.mark.extended
 def test_attempts_report_longest_downtime_and_error_counts() -> None:
     attempts = Attempts([(-0.1, ""), (0.2, "gone"), (0.4, "gone"), (1.9, ""), (2.0, "")])
     assert attempts.gap == 2.0

@@ -99,6 +99,7 @@ def test_region_fault_asks_each_members_region_and_ignores_one_that_is_down(fake
     assert fakes.clock.now == 6
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("is_stalled", [False, True])
 def test_region_fault_waits_for_switchover_and_reader_reboot_unless_they_stall(fakes, is_stalled):
     shops, reader = join_global_database(fakes, "shop"), fakes.instances["shop-2"]

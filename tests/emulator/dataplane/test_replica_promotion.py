@@ -36,7 +36,6 @@ def waits_for_quorum(cluster: DataPlaneCluster, writer: InstanceSpec) -> bool:
 
 
 @on_each_runtime
-@pytest.mark.essential
 def test_replica_promotion_of_lagging_reader_loses_no_commit(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=2)
     commit_rows(cluster, cluster.one, 1)

@@ -39,6 +39,7 @@ def spare_numbers(template: PostgreSqlTemplate) -> list[str]:
     return [path.name[-1] for path in complete_spares(template)]
 
 
+@pytest.mark.extended
 def test_copy_renames_a_spare_and_pool_is_refilled(
     template: PostgreSqlTemplate, spares: TemplateSparePool, tmp_path: Path
 ) -> None:

@@ -60,7 +60,6 @@ def authority(tmp_path_factory: pytest.TempPathFactory) -> CertificateAuthority:
     return authority
 
 
-@pytest.mark.essential
 @pytest.mark.parametrize("label", ["", "cluster-", "cluster-ro-", "cluster-custom-", "proxy-"])
 def test_server_certificate_matches_every_endpoint_kind_but_no_other_domain(
     authority: CertificateAuthority, label: str

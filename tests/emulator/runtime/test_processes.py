@@ -44,6 +44,7 @@ def test_process_is_alive_until_its_last_thread_has_exited() -> None:
         assert not processes.is_alive(process)
 
 
+@pytest.mark.extended
 def test_server_is_found_as_orphan_and_killable_after_interrupted_kill(
     embedded_runtime: Runtime, server_folder: Path, template_data_dir: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

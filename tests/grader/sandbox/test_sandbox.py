@@ -124,7 +124,6 @@ def make_job(sandbox: Sandbox, folder: Path, *command: str, **options: Any) -> S
     return SandboxJob(command, environment, share, (share,), private, **options)
 
 
-@pytest.mark.essential
 def test_sandbox_reaches_region_and_isolates_user_files_and_ports_by_level(
     sandbox: Sandbox, folder: Path
 ) -> None:

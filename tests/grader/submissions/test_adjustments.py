@@ -123,6 +123,7 @@ def test_invalid_line_is_reported_and_other_lines_still_apply(
     assert graded_class.grade("--roster", "roster.csv").exit_code == 1
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("points", "mark"),
     [("5", "25"), ("5 of 30", "5"), ("17/30", "17"), ('"8,5 of 10"', "25.5"), ("50% of earned", "7.5")],
@@ -259,6 +260,7 @@ def test_row_for_a_learner_beats_one_for_a_lesson_which_beats_a_later_one(tmp_pa
     assert [entry.fraction for entry in adjustments.applying_to(ann, "06")] == [0.04, 0.01]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("text", "message"),
     [

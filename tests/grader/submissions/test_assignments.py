@@ -37,6 +37,7 @@ def test_default_counts_what_the_lessons_card_requires() -> None:
         assert count_required([entry], dict.fromkeys(counted, "")) == (len(counted), len(counted))
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("options", "points", "of", "beside", "mark"),
     [

@@ -145,6 +145,7 @@ def collect_files(
         os.chdir(original_cwd)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("layout", LAYOUTS)
 def test_submitter_is_identified_from_path_in_each_folder_layout(tmp_path: Path, layout: str) -> None:
     names, pattern, people = LAYOUTS[layout]

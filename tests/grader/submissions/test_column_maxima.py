@@ -8,6 +8,8 @@ import pytest
 
 from support.grader.graded_class import GradedClass
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.fixture
 def graded_class(tmp_path: Path) -> GradedClass:

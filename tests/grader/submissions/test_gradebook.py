@@ -63,6 +63,7 @@ def test_points_go_to_best_matching_column_or_to_new_one(
     assert ("gets a new column, “00 Start here”" in output) == (expected_column is None)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "columns",
     [
@@ -84,6 +85,7 @@ def test_column_that_might_be_meant_is_asked_for(graded_class: GradedClass, colu
         assert [row[-1] for row in gradebook] == ["00 Start here", "3"]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("option", ["00=Homework", "homework"])
 @pytest.mark.parametrize(
     ("other", "header"),
@@ -111,6 +113,7 @@ def test_name_of_two_columns_is_refused(graded_class: GradedClass) -> None:
     assert "Give the whole header: “Homework (501)”, “Homework (502)”." in result.output
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("before", "after"),
     [
@@ -203,6 +206,7 @@ def test_filled_cell_is_replaced_only_with_overwrite_option(graded_class: Graded
     assert [row[6] for row in gradebook[2:]] == ["3", "5"]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("exported_points", ["3", "3.0", "3,00", "3.00"])
 def test_points_written_by_earlier_run_are_updated_without_overwrite_option(
     graded_class: GradedClass, exported_points: str

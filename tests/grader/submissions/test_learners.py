@@ -65,6 +65,7 @@ def read_marks(graded: GradedClass) -> list[str]:
     return [row[-1] for row in graded.read_csv("gradebook.csv")[1:]]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("platform", OUTSIDERS)
 def test_id_outside_the_roster_is_not_matched_to_a_namesake(graded: GradedClass, platform: str) -> None:
     output = graded.grade_download(*OUTSIDERS[platform]).output

@@ -66,6 +66,7 @@ DIALECTS_AND_ENCODINGS = [
 ]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("dialect", "encoding"), DIALECTS_AND_ENCODINGS)
 def test_learners_are_found_in_every_csv_dialect_and_encoding(
     tmp_path: Path, dialect: str, encoding: str

@@ -96,7 +96,7 @@ def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
     if len(config.args) == 1 and ("::" in config.args[0] or config.args[0].endswith(".py")):
         return 0
     processors = os.cpu_count() or 1
-    workers = processors + 1 if requested_set(config) == DEFAULT else 2 * processors + 1
+    workers = processors if requested_set(config) == DEFAULT else 2 * processors + 1
     return min(workers, MAX_WORKERS_ON_MACOS) if sys.platform == "darwin" else workers
 
 

@@ -362,6 +362,7 @@ def test_cut_goes_on_until_each_position_is_struck(simulate, repeats, strikes, i
     assert (outcome.strikes, "positions" in explain_unchecked(outcome)) == (strikes, is_left)
 
 
+@pytest.mark.extended
 def test_strikes_that_cut_advises_reach_the_positions_that_were_left(simulate):
     def run(repeats):
         world = simulate(*(Worker(table=f"t{number}", interval=0.25) for number in range(6)))

@@ -249,7 +249,6 @@ def test_table_without_matching_primary_key_is_reported_unchecked(
     assert find_lost_rows(cluster, table, *KEYS) == ([], [table])
 
 
-@pytest.mark.essential
 def test_row_confirmed_after_records_were_pruned_is_not_reported_lost(
     cluster: ProgramCluster, program: Session
 ) -> None:

@@ -151,6 +151,7 @@ def test_early_look_at_the_progress_does_not_end_the_lesson(lab, tmp_path, last_
     assert ("has taken over the cluster `copy`" in kernel.run("3", "pass")) is is_adopted
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("event", ["later answer", "passed check", "reset"])
 def test_name_is_not_adopted_once_its_exercise_is_over(lab, tmp_path, event):
     path = write_lesson(tmp_path / "91.ipynb", "91")
@@ -246,6 +247,7 @@ def test_card_offers_no_hand_over_for_an_instance_of_the_users_cluster(lab, tmp_
         assert "hand_over" not in card
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "fault",
     [

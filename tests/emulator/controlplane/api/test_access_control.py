@@ -250,6 +250,7 @@ def request_as_user(uid: int, server: HttpServer) -> str:
     return run_as_user(uid, REQUEST_SCRIPT, str(server.port), authorization_header("iam"))
 
 
+@pytest.mark.extended
 @pytest.mark.root
 def test_other_local_user_is_denied_unless_guest_or_sudo_caller(monkeypatch: pytest.MonkeyPatch) -> None:
     with serve_providers({}) as server:

@@ -63,6 +63,7 @@ def test_scan_finds_aws_error_calls_in_main_packages() -> None:
     }
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("name", FILES_WITH_ERRORS)
 def test_every_raised_error_exists_in_its_service_model(name: str) -> None:
     unknown = [

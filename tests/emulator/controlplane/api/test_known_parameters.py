@@ -17,6 +17,8 @@ from support import ROOT
 from support.fakes.region import MASTER_LOGIN
 from support.fakes.served_region import ServedRegion, start_served_region
 
+pytestmark = pytest.mark.extended
+
 CLUSTER = {"DBClusterIdentifier": "new", "Engine": "aurora-postgresql", **MASTER_LOGIN}
 SCALING = {"MinCapacity": 0, "MaxCapacity": 2, "SecondsUntilAutoPause": 600}
 

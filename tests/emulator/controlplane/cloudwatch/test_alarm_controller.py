@@ -168,7 +168,6 @@ def test_custom_metric_alarm_notifies_on_alarm_and_on_ok(served_region: ServedRe
     assert put_data_and_receive({"Value": 3})["NewStateValue"] == "OK"
 
 
-@pytest.mark.essential
 def test_rds_metric_alarm_notifies_and_auto_scaling_adds_reader(served_region: ServedRegion) -> None:
     region, name = served_region.region, served_region.region.create_cluster("shop")
     topic, queue = served_region.create_subscribed_topic("crowded")

@@ -64,6 +64,7 @@ def test_connection_resumes_its_reader_with_the_writer_and_tier_1_but_no_other(r
     assert (pause_events(region, "idle"), region.server("idle")) == (PAUSE, None)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("writer_class", "reader_class", "awake"),
     [("db.r6g.large", SERVERLESS, "reader"), (SERVERLESS, "db.r6g.large", "writer")],

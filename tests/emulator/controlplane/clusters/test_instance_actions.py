@@ -346,6 +346,7 @@ def test_instance_is_public_by_default_only_if_it_names_the_default_group(fake_r
     assert fake_region.rds("DescribeDBInstances")["DBInstances"][0]["PubliclyAccessible"] is is_public
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("instances", "resized", "writer"),
     [(2, "shop-1", "shop-2"), (2, "shop-2", "shop-1"), (1, "shop-1", "shop-1")],

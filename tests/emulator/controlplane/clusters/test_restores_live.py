@@ -16,8 +16,8 @@ from aurora_lab.emulator.runtime import processes
 from support.live.region import MASTER_USERNAME, LocalRegion, eventually, on_each_runtime, unique_name
 
 
+@pytest.mark.extended
 @on_each_runtime
-@pytest.mark.essential
 def test_point_in_time_restore_recovers_dropped_table(region: LocalRegion) -> None:
     name = region.create_cluster(instances=2)
     endpoint = region.describe_cluster(name)["Endpoint"]

@@ -22,6 +22,7 @@ def test_role_is_listed_until_it_is_removed(region):
     assert region.describe_cluster("shop")["AssociatedRoles"] == []
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("action", "changes", "code"),
     [

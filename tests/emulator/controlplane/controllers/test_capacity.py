@@ -47,6 +47,7 @@ def test_capacity_rises_in_one_step_and_falls_gradually_after_the_queries_end(
     assert history == [0.5, 11.5, 11.5, 11.5, 10.5, 9.5]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("writer_class", "writer_acus"), [(SERVERLESS, 11.5), ("db.r6g.large", 8)])
 @pytest.mark.parametrize(("tier", "follows"), [(0, True), (1, True), (2, False)])
 def test_only_readers_in_the_first_two_tiers_scale_with_the_writer(

@@ -47,7 +47,6 @@ def execute(fast_clock_region: LocalRegion, login: dict[str, str]) -> Execute:
     return lambda sql, **params: dict(data_api.execute_statement(**login, sql=sql, **params))
 
 
-@pytest.mark.essential
 def test_typed_parameters_round_trip_as_records_and_json(execute: Execute) -> None:
     execute(
         "create table thing (id uuid, n int, price numeric(6,2), at timestamp, raw bytea, tags text[], yes bool)"

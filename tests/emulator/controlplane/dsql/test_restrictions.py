@@ -20,6 +20,7 @@ def refusal(sql: str) -> RefusedError | None:
     return None
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("sql", "message", "hint"),
     [

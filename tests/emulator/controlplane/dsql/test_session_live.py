@@ -415,7 +415,6 @@ def test_region_view_reports_transaction_outcomes_and_queries_cluster(cluster: D
         view.query_dsql(cluster.identifier, "SELECT nothing")
 
 
-@pytest.mark.essential
 def test_killed_region_keeps_commits_and_discards_open_transaction(cluster: DsqlCluster) -> None:
     region = cluster.region
     cluster.query("UPDATE account SET balance = 42 WHERE id = 1")

@@ -57,6 +57,7 @@ def test_default_port_is_3306_or_shared_free_port_if_taken(fake_region: FakeRegi
     )
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("params", "code", "message"),
     [

@@ -68,7 +68,6 @@ def iam(_embedded_region: SharedRegion) -> Iterator[IamCluster]:
         yield iam_cluster
 
 
-@pytest.mark.essential
 def test_token_login_has_only_its_users_identity(iam: IamCluster) -> None:
     assert iam.region.describe_cluster(iam.cluster)["IAMDatabaseAuthenticationEnabled"]
     identity_sql = "SELECT current_user::text, session_user::text, current_setting('is_superuser')"

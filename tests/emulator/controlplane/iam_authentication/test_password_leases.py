@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import psycopg
+import pytest
 
 from aurora_lab.emulator.controlplane.iam_authentication.password_leases import PasswordLeases
 from aurora_lab.emulator.controlplane.store import Store
@@ -14,6 +15,7 @@ from support.live.cluster import DataPlaneCluster
 USER_PASSWORD = "her-own-9"
 
 
+@pytest.mark.extended
 def test_password_is_restored_after_crash_unless_changed_during_lease(
     cluster: DataPlaneCluster, tmp_path: Path
 ) -> None:

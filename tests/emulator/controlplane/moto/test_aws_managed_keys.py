@@ -11,6 +11,8 @@ from support.api.stub_server import expect_client_error
 from support.fakes.network import start_region_with_empty_ec2
 from support.fakes.served_region import ServedRegion
 
+pytestmark = pytest.mark.extended
+
 CLUSTER = {"Engine": "aurora-postgresql", "MasterUsername": "teacher", "ManageMasterUserPassword": True}
 
 

@@ -17,6 +17,7 @@ def test_projects_require_the_tested_versions(project: str) -> None:
     assert f'"{REQUIREMENT}"' in (Path(__file__).parents[4] / project).read_text(encoding="utf-8")
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("version", ["5.1.22", "5.10.0", "6.0.0.dev"])
 def test_untested_version_is_refused_and_rds_works(
     restartable: RestartableRegion, monkeypatch: pytest.MonkeyPatch, version: str

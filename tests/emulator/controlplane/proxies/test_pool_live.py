@@ -89,7 +89,6 @@ def test_proxy_forwards_copy_and_errors_but_ignores_cancel_requests(
         assert client.execute("select 1").fetchall() == [(1,)]
 
 
-@pytest.mark.essential
 def test_idle_client_connection_survives_failover(region: LocalRegion, proxied: tuple[str, str]) -> None:
     (cluster, host) = proxied
     client = region.connect(host)

@@ -181,6 +181,7 @@ def undone(region: FakeRegion) -> Iterator[None]:
         raise RollbackError
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("action", "name"), LIMITS)
 def test_value_at_the_limit_is_accepted_and_the_next_is_refused(
     region: FakeRegion, action: str, name: str
@@ -204,6 +205,7 @@ def test_storage_grows_by_at_least_a_tenth(region: FakeRegion, requested: int) -
     assert response["DBInstance"]["PendingModifiedValues"] == {"AllocatedStorage": requested}
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("operation", "identifier", "params", "room", "code"),
     [

@@ -106,8 +106,8 @@ def test_forced_failover_keeps_endpoint_and_swaps_primary_and_standby(region: Lo
     assert admin_query(region, name, "SELECT count(*) FROM kept", standby=True) == [[2]]
 
 
+@pytest.mark.extended
 @on_each_runtime
-@pytest.mark.essential
 def test_killed_primary_fails_over_without_data_loss_and_replica_follows(region: LocalRegion) -> None:
     name = create_rds_instance(region, MultiAZ=True)
     replica = create_read_replica(region, name)

@@ -45,6 +45,7 @@ def test_document_of_older_release_gets_defaults_for_missing_fields(region: Fake
     assert region.wait_for_instance()["AllocatedStorage"] == 30
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("params", "code", "message"),
     [

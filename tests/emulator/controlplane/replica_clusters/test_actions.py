@@ -58,6 +58,7 @@ def test_link_survives_renaming_the_source(region: FakeRegion) -> None:
     assert region.describe_instance("old")["ReadReplicaDBClusterIdentifiers"] == ["new"]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("params", "code", "text"),
     [

@@ -253,6 +253,7 @@ def set_fields(kind, key, **fields):
     return lambda region: region.change(kind, key, **fields)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("events", "is_ready"),
     [

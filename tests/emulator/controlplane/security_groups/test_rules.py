@@ -49,6 +49,7 @@ def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
         yield Shop(served)
 
 
+@pytest.mark.extended
 def test_default_group_of_own_vpc_allows_programs_until_its_rule_is_revoked(shop: Shop) -> None:
     ec2, default = shop.vpc.ec2, shop.vpc.default_security_group()
     shop.served.rds.modify_db_cluster(DBClusterIdentifier="shop", VpcSecurityGroupIds=[default])

@@ -52,6 +52,7 @@ def messages(call: RdsClient, **params: Any) -> list[str]:
     return [item["Message"] for item in call("DescribeEvents", **params)["Events"]]
 
 
+@pytest.mark.extended
 @pytest.mark.usefixtures("history")
 @pytest.mark.parametrize(
     ("params", "expected"),

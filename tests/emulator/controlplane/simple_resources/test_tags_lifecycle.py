@@ -116,6 +116,7 @@ def test_tags_follow_a_renamed_resource_and_leave_its_old_name(region: FakeRegio
     assert tagged_arns(region) - others == {arn}
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("label", RESOURCES)
 def test_tags_go_with_a_deleted_resource(region: FakeRegion, label: str) -> None:
     resource, name = RESOURCES[label], f"gone-{label}"

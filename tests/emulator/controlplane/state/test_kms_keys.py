@@ -37,6 +37,7 @@ def test_key_is_found_by_id_arn_or_alias_only_in_its_region(served: ServedRegion
     assert find_kms_key(region, AWS_MANAGED_KEY) is not None
 
 
+@pytest.mark.extended
 def test_disabled_key_or_key_pending_deletion_is_inaccessible(served: ServedRegion) -> None:
     kms, region = served.boto_client("kms"), served.region
     disabled, pending_deletion, enabled = (kms.create_key()["KeyMetadata"]["KeyId"] for _ in range(3))

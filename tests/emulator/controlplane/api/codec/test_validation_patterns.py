@@ -13,6 +13,8 @@ from aurora_lab.emulator.controlplane.api.codec.validation import compile_java_p
 from aurora_lab.emulator.controlplane.api.models import service_model
 from support.api.stub_server import NATIVE_SERVICES
 
+pytestmark = pytest.mark.extended
+
 IDENTIFIER_PATTERN = "[a-zA-Z](?:-?[a-zA-Z0-9]+)*"
 
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 from typing import Any
 
+import pytest
+
 from support.fakes.served_region import RestartableRegion
 
 POLICY = json.dumps(
@@ -14,6 +16,7 @@ MONITORING = "arn:aws:iam::aws:policy/service-role/AmazonRDSEnhancedMonitoringRo
 TAGS = [{"Key": "team", "Value": "shop"}]
 
 
+@pytest.mark.extended
 def test_identities_keep_their_ids_and_policies(restartable: RestartableRegion) -> None:
     iam = restartable.client("iam", "eu-west-1")
     policy = iam.create_policy(PolicyName="files", Path="/shop/", PolicyDocument=POLICY, Tags=TAGS)["Policy"][

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from support.fakes.served_region import RestartableRegion
 
 
+@pytest.mark.extended
 def test_groups_keep_their_settings_and_streams(restartable: RestartableRegion) -> None:
     logs = restartable.client("logs")
     for name in ("/shop", "/gone"):
