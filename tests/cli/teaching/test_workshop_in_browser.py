@@ -188,7 +188,7 @@ def bring_latecomer_to_exercise(teacher, cy):
 
 
 @pytest.mark.browser
-@pytest.mark.slow
+@pytest.mark.extended
 @pytest.mark.timeout(3600)
 def test_workshop_from_sign_in_to_grades(hub, open_browser, tmp_path):
     teacher = sign_in(open_browser(), "teacher", hub.teacher_password)
