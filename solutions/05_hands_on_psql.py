@@ -492,8 +492,9 @@ lab.check("05.9")
 
 # %%
 library = lab.cluster("library")
-library.add_instance("library-1", "us-west-2a", size="db.r8g.large")
-library.add_instance("library-3", "us-west-2c", size="db.r8g.large")
+for name, zone in [("library-1", "us-west-2a"), ("library-3", "us-west-2c")]:
+    if name not in library.instances():
+        library.add_instance(name, zone, size="db.r8g.large")
 
 # %% [markdown]
 # ## 5 · Your program meets a failover

@@ -186,8 +186,8 @@ lab.reveal("21.2")
 # Add a `lifecycle` block that stops this replacement, and also protects the cluster from later mistakes. Put each
 # setting on its own line.
 #
-# After each edit, run three cells: your answer, the plan, and the check. `shop.create_plan()` runs `terraform plan` for
-# the check. To protect the shop, it discards any plan that would destroy something.
+# Below your answer, `shop.create_plan()` runs `terraform plan` for the check. Read its output, too. To protect the
+# shop, it discards any plan that would destroy something.
 
 # %% exercise="21.2"
 # %%writefile toyshop/cluster.tf

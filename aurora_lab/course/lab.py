@@ -12,6 +12,7 @@ import os
 import re
 from collections.abc import Callable, Iterable
 from datetime import datetime
+from itertools import dropwhile
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -406,8 +407,10 @@ class Lab(LabHelpers, MySqlHelpers):
             self._lesson_record(exercise).record_set_up(exercise)
             self._cell_log.clear()
             if runner := _find_runner():
-                order = list(runner.cells.texts)
-                runner.outdate_cards(order[order.index(exercise) :] if exercise in order else ())
+                cells = runner.cells.cells.values()
+                runner.mark_undone(
+                    list(dropwhile(lambda cell: (cell.role, cell.exercise) != ("answer", exercise), cells))
+                )
         return card
 
     def _go_on(self, exercise: str) -> Any:
@@ -629,8 +632,14 @@ class Lab(LabHelpers, MySqlHelpers):
         matching = (entry for entry in catalog if entry.number == lesson)
         known = tuple(name for name in self._metadata if name.startswith(f"{lesson}."))
         entry = next(matching, None) or CatalogEntry(lesson, "", 0, known, Path())
+        runner = _find_runner()
         return format_lesson_progress(
-            entry, progress.solved_exercises(), catalog, progress.followed_path(catalog), passed=exercise
+            entry,
+            progress.solved_exercises(),
+            catalog,
+            progress.followed_path(catalog),
+            passed=exercise,
+            unrun=runner.list_unrun(entry.exercises) if runner else (),
         )
 
     def _read_cells(self, exercise: str) -> list[Any]:
@@ -674,7 +683,7 @@ class Lab(LabHelpers, MySqlHelpers):
         if mistake != REGION_GONE and self._is_out_of_order(record, exercise, standing):
             offer = (
                 "If this exercise needs something that you skipped or left unsolved, or that other cells have changed, "
-                f'`lab.set_up("{exercise}")` takes the lesson to its start.'
+                f'`lab.set_up("{exercise}")` prepares the databases for it.'
             )
             is_own_mistake = not failure and (bool(blanks) or mistake in metadata["mistakes"])
             (details if is_own_mistake else rows).append(("Out of order?", offer))

@@ -132,6 +132,7 @@ def standing(monkeypatch):
         runner = SimpleNamespace(
             find_standing=lambda *_: Standing(**fields),
             ask_to_go_back=lambda _, title: Card(Status.INFO, title, rerun_button="Go back"),
+            list_unrun=lambda _: [],
         )
         monkeypatch.setattr(lab_module, "_find_runner", lambda: runner)
 

@@ -208,8 +208,8 @@ class LessonPage {
     panel.disposed.connect(() => actions.executed.disconnect(onExecuted));
     this.#actions = actions;
     panel.sessionContext.iopubMessage.connect((_, { content }) => {
-      const cards = content.transient?.aurora_lab_undone;
-      if (cards && !panel.isDisposed) this.flow.outdateCards(cards);
+      const undone = content.transient?.aurora_lab_undone;
+      if (undone && !panel.isDisposed) this.flow.markUndone(undone);
     });
     // JupyterLab renders cells as they scroll into view, and again whenever they run.
     const observer = new MutationObserver(() => this.#schedule());
@@ -326,8 +326,7 @@ class LessonPage {
         this.#addCallButton(cell, code);
       }
       for (const slot of cell.node.querySelectorAll(".jp-OutputArea-output .aurora-lab-rerun:empty")) {
-        const target = () => (role === "check" && this.#findAnswerCell(exercise)) || cell;
-        slot.append(createButton(cell, slot.title, "Runs the cell again", () => this.#run(target())));
+        slot.append(createButton(cell, slot.title, "Runs the cell again", () => this.#runAgain(cell)));
       }
     });
     if (!this.#references) return;
@@ -345,6 +344,15 @@ class LessonPage {
         if (this.#isNew(card)) this.#linkCitations(card);
       }
     });
+  }
+
+  // For a check, runs its answer, after any undone cells above it.
+  async #runAgain(cell) {
+    const answer = isCheck(cell) && this.#findAnswerCell(markOf(cell).exercise);
+    const above = answer ? this.flow.listUndone(answer).filter((other) => other !== answer) : [];
+    const { content, sessionContext } = this.#panel;
+    if (above.length && !(await this.#actions.runCells(content, above, sessionContext))) return;
+    await this.#run(answer || cell);
   }
 
   // The first of an answer's cells that isn't one that the learner has added.
@@ -382,7 +390,7 @@ class LessonPage {
     if (row.firstElementChild.textContent !== label) row.firstElementChild.textContent = label;
     // The stored card is worded for editors in which a check is run by hand.
     const card = cardText(cell).startsWith("○") && cardNode(cell);
-    if (card?.childElementCount > 1) card.lastElementChild.remove();
+    if (card?.childElementCount > 1 && !card.querySelector(".aurora-lab-rerun")) card.lastElementChild.remove();
   }
 
   // What was clicked in the console since the last passed check belongs to the exercise that passes now.

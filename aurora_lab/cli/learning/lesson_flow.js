@@ -72,6 +72,7 @@ export class LessonFlow {
   #hidden = new WeakSet();
   #batch; // the cells that one command is starting
   #awaitedChecks = new Map(); // with the cells that run before each
+  #undone = new WeakMap(); // with the execution count of the run that was undone
   #scrolling = new AbortController();
 
   // `createToggle(action)` returns a button.
@@ -291,14 +292,23 @@ export class LessonFlow {
     this.#showResult(cell, check, errorName);
   }
 
-  // Replaces the cards whose work the kernel has undone. `cards` has an output's data for each exercise.
-  outdateCards(cards) {
-    for (const check of this.#notebook.widgets.filter(isCheck)) {
-      const data = cards[markOf(check).exercise];
-      if (!data || !check.model.executionCount || isRunning(check)) continue;
-      check.model.outputs.clear();
-      check.model.outputs.add({ output_type: "display_data", data, metadata: {} });
+  // Remembers the cells that the kernel has undone, and replaces their cards. `cards` has an output's data for each exercise.
+  markUndone({ cells, cards }) {
+    for (const cell of this.#notebook.widgets) {
+      const data = isCheck(cell) && cards[markOf(cell).exercise];
+      if (!(data || cells.includes(cell.model.id)) || !cell.model.executionCount || isRunning(cell)) continue;
+      this.#undone.set(cell, cell.model.executionCount);
+      if (!data) continue;
+      cell.model.outputs.clear();
+      cell.model.outputs.add({ output_type: "display_data", data, metadata: {} });
     }
+  }
+
+  // Returns the undone cells down to this one that haven't run since.
+  listUndone(last) {
+    const { widgets } = this.#notebook;
+    const isUndone = (cell) => this.#undone.has(cell) && this.#undone.get(cell) === cell.model.executionCount;
+    return widgets.slice(0, widgets.indexOf(last) + 1).filter(isUndone);
   }
 
   // Goes on after a pass, and back into the answer after a mistake, unless the learner has gone somewhere else.

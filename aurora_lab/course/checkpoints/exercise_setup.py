@@ -41,7 +41,9 @@ def set_up_exercise(paths: CoursePaths, exercise: str, namespace: Namespace, del
             ("To go ahead", f'`lab.set_up("{exercise}", delete_clusters=True)`'),
         )
         return Card(
-            Status.INFO, f"Setting up {exercise} first deletes what lesson {lesson.id} has made.", rows
+            Status.INFO,
+            f"To set up {exercise}, the lab has to delete what lesson {lesson.id} has made.",
+            rows,
         )
     remove_clusters(home, removal, print_line)
     with attributed_to(lesson.id):
@@ -51,7 +53,7 @@ def set_up_exercise(paths: CoursePaths, exercise: str, namespace: Namespace, del
     return Card(
         Status.PASS,
         f"Exercise {exercise} is set up.",
-        (("", "Run your answer cell again, and then the check."),),
+        (("", "Now run your answer."),),
         collapsed_rows=tuple(("", line) for line in (ERRORS_NOTICE, *errors)) if errors else (),
     )
 

@@ -159,6 +159,12 @@ def build_unchecked_card(exercise: str, title: str) -> Card:
     return Card(Status.PENDING, f"{exercise} {title}: not checked yet", (("", goal),))
 
 
+def build_undone_card(exercise: str, title: str) -> Card:
+    return Card(
+        Status.PENDING, f"{exercise} {title}: undone when the lab went back", rerun_button="Run it again"
+    )
+
+
 def build_not_run_card(title: str, *, is_edited: bool) -> Card:
     """Return the card of a check whose answer has been edited, or else still needs the given cell below it."""
     if is_edited:

@@ -81,7 +81,7 @@ def describe_error(
     if isinstance(error, CalledProcessError) and is_script_error(error):
         return _describe_script_error(error)
     if isinstance(error, NameError) and _is_defined_elsewhere(error.name, source, notebook_cells):
-        cause = f"The cell that defines `{error.name}` hasn't run, or it stopped early."
+        cause = f"The cell that defines `{error.name}` hasn't run, stopped early, or was undone."
     else:
         cause = _find_cause(error, source)
     name = _aws_error_code(error) or type(error).__name__
@@ -157,7 +157,9 @@ def _advise_on_missing_name(name: str, has_lab: bool) -> Card:
             f"Run the cell that defines it. If you restarted the kernel, {RESUME_CALL} restores most names."
         )
         return Card(
-            Status.INFO, f"The cell that defines `{name}` hasn't run, or it stopped early.", (("", advice),)
+            Status.INFO,
+            f"The cell that defines `{name}` hasn't run, stopped early, or was undone.",
+            (("", advice),),
         )
     rows = (
         ("Just starting?", "Run the lesson's cells in order, from the top."),

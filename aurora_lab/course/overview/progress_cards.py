@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from itertools import pairwise
 
-from aurora_lab.common.wording import pluralize
+from aurora_lab.common.wording import join_names, pluralize
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.learning_paths import LearningPath
 from aurora_lab.course.places import HOME_PAGE, Catalog, CatalogEntry
@@ -65,8 +66,12 @@ def format_lesson_progress(
     path: LearningPath | None = None,
     *,
     passed: str = "",
+    unrun: Collection[str] = (),
 ) -> str:
-    """Describe how much of a lesson is done, and what is next in it. The end of a path is announced at once."""
+    """Describe how much of a lesson is done, and what is next in it. The end of a path is announced at once.
+
+    `unrun` has the exercises whose answers have never run, or have been undone.
+    """
     solved, total = count_required([lesson], solved_at)
     count = f"{solved} of {total} exercises solved."
     following = dict(pairwise(lesson.exercises)).get(passed, "")
@@ -75,7 +80,11 @@ def format_lesson_progress(
     if is_optional_alone:
         count = f"{pluralize(len(lesson.optional_exercises & solved_at.keys()), 'optional exercise')} solved."
     if ahead:
-        return f"{count} Next is {lesson.quote_title(ahead[0])}."
+        order = lesson.exercises
+        between = order[order.index(passed) + 1 : order.index(ahead[0])] if passed in order else ()
+        undone = [name for name in between if name in unrun and name not in lesson.optional_exercises]
+        first = f" Run the cells of {join_names(undone)} first." if undone else ""
+        return f"{count} Next is {lesson.quote_title(ahead[0])}.{first}"
     if {passed, following} <= lesson.optional_exercises and following not in solved_at:
         return f"{count} The next optional exercise is {lesson.quote_title(following)}."
     if is_optional_alone:

@@ -44,9 +44,11 @@ def go_back_from_the_check(page):
     answer(page, "01.1").locator(".cm-content").fill(find_solution(load_source("01"), "01.1"))
     check(page, "01.1").get_by_role("button", name="Go back and run my answer").click()
     expect_output(check(page, "01.1"), ": passed")
-    expect_output(check(page, "01.4"), "not checked since the lab went back")
+    expect_output(check(page, "01.4"), "undone when the lab went back")
     expect(answer(page, "01.1").get_by_text("including 01.4")).to_be_visible()
     expect(answer(page, "01.1").get_by_text("It removed the instance")).to_be_hidden()
+    check(page, "01.4").get_by_role("button", name="Run it again").click()
+    expect_output(check(page, "01.4"), ": passed")
 
 
 def come_back_with_a_new_kernel(page):

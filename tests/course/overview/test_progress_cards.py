@@ -70,3 +70,11 @@ def test_unfinished_lesson_does_not_lead_to_an_earlier_one(tmp_path: Path) -> No
 
 def test_optional_exercise_that_is_done_alone_is_counted() -> None:
     assert format_lesson_progress(LESSON, {"05.2": ""}, passed="05.2") == "1 optional exercise solved."
+
+
+def test_card_names_the_undone_exercises_before_the_next_one():
+    lesson = CatalogEntry("00", "Start", 0, ("00.1", "00.2", "00.3", "00.4"), Path())
+    solved = dict.fromkeys(("00.1", "00.2", "00.3"), "")
+    text = format_lesson_progress(lesson, solved, passed="00.1", unrun=["00.2", "00.3", "00.4"])
+    assert text.endswith("Next is 00.4. Run the cells of 00.2 and 00.3 first.")
+    assert format_lesson_progress(lesson, solved, passed="00.3", unrun=["00.4"]).endswith("Next is 00.4.")

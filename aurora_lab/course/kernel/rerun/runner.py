@@ -20,7 +20,7 @@ from IPython.core.error import InputRejected
 
 from aurora_lab.common.changes import Holding, Preview
 from aurora_lab.common.home import Home
-from aurora_lab.course.display.cards import Card, Status, notice
+from aurora_lab.course.display.cards import Card, Status, build_undone_card, notice
 from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.kernel.console_calls import forget_calls_since
 from aurora_lab.course.kernel.kernel_connection import connect_to_region
@@ -201,17 +201,21 @@ class CellRunner:
         later = _list_later_exercises(cell, runs[first:])
         return messages.overtaken_card(title, messages.question_card(cell, later, preview, is_skipped=False))
 
-    def outdate_cards(self, exercises: Iterable[str]) -> None:
-        """Send new cards for these checks to lesson_flow.js. Other editors ignore an update of an unknown output."""
-        titles = {name: item.title for name, item in self._lesson.exercises.items()}
+    def mark_undone(self, cells: Sequence[LessonCell]) -> None:
+        """Send these cells, and new cards for their checks, to lesson_flow.js. Other editors ignore the update."""
         cards = {
-            name: Card(
-                Status.PENDING, f"{name} {titles[name]}: not checked since the lab went back"
-            ).mime_bundle()
-            for name in titles.keys() & exercises
+            item.id: build_undone_card(item.id, item.title).mime_bundle()
+            for item in self._lesson.exercises.values()
+            if any((cell.role, cell.exercise) == ("answer", item.id) for cell in cells)
         }
-        transient = {"display_id": "aurora-lab-undone", "aurora_lab_undone": cards}
+        undone = {"cells": [cell.id for cell in cells], "cards": cards}
+        transient = {"display_id": "aurora-lab-undone", "aurora_lab_undone": undone}
         self._shell.display_pub.publish({"text/plain": ""}, transient=transient, update=True)
+
+    def list_unrun(self, exercises: Iterable[str]) -> list[str]:
+        """Return the exercises whose answers have never run, or have been undone."""
+        answered = {run.exercise for run in self._history.read() if run.role == "answer"}
+        return [exercise for exercise in exercises if exercise not in answered]
 
     def has_lost_state(self) -> bool:
         """Return whether this kernel can't go on from the journal: it is empty, or its cells' sessions have ended."""
@@ -339,7 +343,7 @@ class CellRunner:
 
     def _forget(self, undone: Sequence[CellRun]) -> None:
         self._history.supersede(undone)
-        self.outdate_cards(run.exercise for run in undone if run.role == "answer")
+        self.mark_undone([self.cells.cells[run.cell_id] for run in undone if run.role != REPLAY_ROLE])
 
     def _roll_back(  # noqa: PLR0917
         self, cell: LessonCell, source: str, runs: list[CellRun], first: int, target: int, preview: Preview
