@@ -734,7 +734,7 @@ def _prediction_rows(
 ) -> list[CardRow]:
     """Return card rows with a prediction's question and answer. The question is several cells above the card."""
     try:
-        question, options = read_prediction(edition.notebook_path(metadata["id"][:2]), metadata["id"])
+        question, options = read_prediction(read_edition(edition, metadata["id"][:2]), metadata["id"])
     except (CourseError, NotebookError):  # checks without a built notebook
         question = ""
         options = {}

@@ -24,9 +24,6 @@ SHARED_CHECKS_FILES = ("common.py", "looks.py")
 
 EXERCISE_HEADING = re.compile(r"^### (\d\d\.\d+) (.+)$", re.MULTILINE)
 
-EDITIONS_FOLDER = ".editions"
-"""The folder in `lessons/` and `solutions/` with earlier editions. It is hidden, so workspaces don't get a copy."""
-
 HOME_PAGE = "Home.md"
 """The start page in the learner's folder, which says what to do next. See `home_page.py`."""
 
@@ -44,7 +41,7 @@ class CoursePaths:
 
     root: Path
     edition: str = ""
-    """The archived edition whose notebooks to use, or "" for the current one. See `editions.py`."""
+    """The archived edition that `editions.py` reads, or "" for the current one."""
 
     @property
     def lessons(self) -> Path:
@@ -77,21 +74,12 @@ class CoursePaths:
         return _glob_single(self.solutions, f"{lesson}_*.py", f"lesson {lesson} has no source")
 
     def notebook_path(self, lesson: str) -> Path:
-        """Return the built notebook of the lesson with this number, or its archived edition. Raises CourseError."""
-        if self.edition:
-            return self._archived_path(self.lessons, lesson)
+        """Return the built notebook of the lesson with this number, in its current edition. Raises CourseError."""
         return _glob_single(self.lessons, f"{lesson}_*.ipynb", f"lesson {lesson} has no notebook")
 
     def solved_notebook_path(self, lesson: str) -> Path:
-        """Return the built notebook with the lesson's solutions, or the archived ones. Raises CourseError."""
-        if self.edition:
-            return self._archived_path(self.solutions, lesson)
+        """Return the current edition's notebook with the lesson's solutions. Raises CourseError."""
         return self.source_path(lesson).with_suffix(".ipynb")
-
-    def _archived_path(self, folder: Path, lesson: str) -> Path:
-        """It is a text file, or a notebook if an instructor archived it with a release up to 143e4f8a."""
-        archive = folder / EDITIONS_FOLDER / self.edition
-        return _glob_single(archive, f"{lesson}_*", f"lesson {lesson} isn't archived")
 
     def checks_path(self, lesson: str) -> Path:
         """Return the folder or single file with a lesson's checks. Raises CourseError."""

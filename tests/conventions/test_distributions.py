@@ -135,7 +135,7 @@ def find_missing_imports(wheel: Wheel) -> set[tuple[str, str]]:
     """Return each file of the wheel that imports one that is left out, with that file."""
     missing = set()
     for name, source in wheel.items():
-        if not name.endswith(".py") or "/.editions/" in name:  # Those are notebooks, with magics.
+        if not name.endswith(".py"):
             continue
         # These tables name every command and every old name, and import only those that are used.
         is_table = name.startswith(("aurora_lab/cli/commands.py", "aurora_lab/compat/"))

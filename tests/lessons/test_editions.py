@@ -9,6 +9,7 @@ import pytest
 from aurora_lab.cli.authoring import build
 from aurora_lab.compat.old_notebooks import EDITION_EVIDENCE
 from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.edition_archive import add_to_archive, archive_path
 from aurora_lab.course.formats.editions import (
     list_editions,
     name_edition,
@@ -20,7 +21,7 @@ from aurora_lab.course.formats.editions import (
 )
 from aurora_lab.course.formats.lesson_source import ANSWER_PROMPT
 from aurora_lab.course.formats.plaintext import notebook_to_text, text_to_notebook
-from aurora_lab.course.places import CoursePaths, find_places
+from aurora_lab.course.places import CourseError, CoursePaths, find_places
 from aurora_lab.grader.lesson_info import read_core
 from support.course.cell_edits import EditedNotebook
 from support.course.lesson_runs import grade_lesson
@@ -123,6 +124,36 @@ def test_notebooks_that_an_instructor_archived_by_hand_are_still_editions(course
     edition = select_edition(course, "00", read_released("ca812e08", "00"))
     assert edition.edition == "10"
     assert read_solutions(edition, "00") == read_answers(read_released("ca812e08", "00", "solutions"))
+
+
+def test_editions_in_an_instructors_folder_or_second_archive_stay_beside_new_ones(course):
+    first = edit_and_build(course, *EDIT)
+    archive_path(course.lessons, "00").rename(course.lessons / ".editions/00-mine.tar.xz")
+    (folder := course.lessons / ".editions/00-12345678").mkdir()
+    text = notebook_to_text(read_released("5f119cef", "00"), "00")
+    (folder / "00_start_here.py").write_text(text, encoding="utf-8")
+    second = edit_and_build(course, "lab.map()  # shows", "lab.map()  # opens")
+    expected = {read_stamp(first): first, read_stamp(second): second, folder.name: text_to_notebook(text)}
+    assert {
+        item.edition: list_code(read_edition(item, "00")) for item in list_editions(course, "00")[1:]
+    } == {name: list_code(notebook) for name, notebook in expected.items()}
+
+
+def test_archive_depends_only_on_its_editions(tmp_path, time_machine):
+    for day, (file, names) in enumerate({"one": "abc", "other": "cab"}.items()):
+        time_machine.move_to(day * 86_400)
+        for name in names:
+            add_to_archive(tmp_path / file, name, f"# {name} ✓")
+    assert (tmp_path / "one").read_bytes() == (tmp_path / "other").read_bytes()
+
+
+def test_build_refuses_to_replace_a_damaged_archive(course):
+    edit_and_build(course, *EDIT)
+    path = archive_path(course.lessons, "00")
+    path.write_bytes(damaged := path.read_bytes()[:-20])
+    with pytest.raises(CourseError, match=r"00\.tar\.xz can't be read"):
+        edit_and_build(course, "lab.map()  # shows", "lab.map()  # opens")
+    assert path.read_bytes() == damaged
 
 
 @pytest.mark.parametrize("release", RELEASES)

@@ -23,8 +23,8 @@ from aurora_lab.cli.authoring.outputs import COLAB_INSTALL_ID, reuse_outputs
 from aurora_lab.cli.authoring.publishing import read_repository_url
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.editions import list_editions, read_edition, read_solved_edition
 from aurora_lab.course.formats.lesson_source import read_source
-from aurora_lab.course.formats.plaintext import read_lesson_file
 from aurora_lab.course.kernel.ipython_setup import enable_system_assign
 from aurora_lab.course.places import find_places
 from aurora_lab.course.views.cluster_map import ClusterMap
@@ -75,8 +75,11 @@ def test_every_lesson_cell_parses_in_old_ipython_after_patch(old_ipython: FakeSh
     enable_system_assign(old_ipython)
     captures = 0
     # Learners still have notebooks of earlier editions, which use this syntax.
-    for path in (*PLACES.solutions.glob("*.ipynb"), *PLACES.root.glob("*/.editions/*/*.py")):
-        for cell in read_lesson_file(path).cells:
+    editions = [
+        (item, lesson) for lesson in PLACES.lesson_numbers() for item in list_editions(PLACES, lesson)
+    ]
+    for edition, lesson in editions:
+        for cell in (*read_edition(edition, lesson).cells, *read_solved_edition(edition, lesson).cells):
             if cell.cell_type == "code":
                 parse(old_ipython.transform_cell(cell.source))
                 captures += len(re.findall(r"^\w+ = !", cell.source, re.MULTILINE))

@@ -16,7 +16,7 @@ from aurora_lab.cli.learning.removal_prompt import remove_lessons_clusters
 from aurora_lab.cli.learning.workspace import Workspace, find_lesson
 from aurora_lab.cli.options import home_option, startup_options, workspace_option
 from aurora_lab.course.kernel.kernel_connection import print_to_stderr
-from aurora_lab.course.places import CatalogEntry, find_places
+from aurora_lab.course.places import CatalogEntry, CoursePaths, find_places
 from aurora_lab.course.records.checkpoint_record import record_checkpoint
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
@@ -73,7 +73,7 @@ def checkpoint_command(
             hidden = set(replay.hidden_variables).intersection(definition[name].variables)
             LessonRecord(home, number).record_evidence(name, dict.fromkeys(hidden))
     solved = ProgressLog(home).solved_exercises().keys()
-    _fill_in_answers(learner_workspace, selected_lesson, edition.notebook_path(number), answers, solved)
+    _fill_in_answers(learner_workspace, selected_lesson, edition, answers, solved)
     record_checkpoint(home, replay.exercise if replay else number)
     click.echo(f"The region is now at the start of {exercise or f'lesson {number}'}.")
     click.echo(f"If the notebook is open: {checkpoint.reload_instructions(exercise)}")
@@ -84,7 +84,7 @@ def checkpoint_command(
 def _fill_in_answers(
     workspace: Workspace,
     lesson: CatalogEntry,
-    edition: Path,
+    edition: CoursePaths,
     answers: Mapping[str, str],
     solved_exercises: Collection[str],
 ) -> None:
@@ -94,18 +94,22 @@ def _fill_in_answers(
     """
     from aurora_lab.course.checkpoints import checkpoint  # noqa: PLC0415 - slow import
     from aurora_lab.course.formats import notebooks  # noqa: PLC0415 - slow import
+    from aurora_lab.course.formats.editions import read_edition  # noqa: PLC0415
 
     path = workspace.folder / lesson.path.name
     now = datetime.now().astimezone()
+    original = read_edition(edition, lesson.number)
     try:
-        filled_text = checkpoint.fill_in_solutions(path, edition, answers, solved_exercises)
+        filled_text = checkpoint.fill_in_solutions(path, original, answers, solved_exercises)
         backup = workspace.back_up(path, now) if filled_text else None
     except notebooks.NotebookError:
         click.echo(
             f"Your notebook {lesson.path.name} can't be read, so it is replaced with the lesson's original."
         )
         backup = workspace.reset_lesson(lesson, now)
-        filled_text = checkpoint.fill_in_solutions(path, lesson.path, answers, solved_exercises)
+        filled_text = checkpoint.fill_in_solutions(
+            path, notebooks.read(lesson.path), answers, solved_exercises
+        )
     if filled_text:
         path.write_text(filled_text, encoding="utf-8")
     if backup is not None:

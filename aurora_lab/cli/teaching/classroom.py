@@ -24,6 +24,7 @@ from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.learning.workspace import find_lesson
 from aurora_lab.cli.teaching.class_files import write_notebooks_zip
 from aurora_lab.common.home import Home
+from aurora_lab.course.formats.plaintext import read_lesson_file
 from aurora_lab.course.overview.class_client import TOKEN_VARIABLE, call_class_service
 from aurora_lab.course.overview.classroom import (
     LearnerStatus,
@@ -228,7 +229,7 @@ def _progress_table(learners: list[LearnerStatus], entry: CatalogEntry) -> Table
 
 def _predictions_chart(learners: list[LearnerStatus], entry: CatalogEntry, exercise: str) -> Table:
     counts = count_predictions(learners, exercise)
-    question, options = read_prediction(entry.path, exercise)
+    question, options = read_prediction(read_lesson_file(entry.path), exercise)
     title = Text(f"Predictions for {exercise}: {question}" if question else f"Predictions for {exercise}")
     table = Table("", "", "", "", title=title, box=None, show_header=False)
     for letter in sorted({*options, *counts}):

@@ -17,7 +17,6 @@ from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.cell_roles import ANSWER, place_cells
 from aurora_lab.course.formats.notebooks import NotebookError
-from aurora_lab.course.formats.plaintext import read_lesson_file
 from aurora_lab.course.kernel.kernel_runner import KernelRunner
 from aurora_lab.course.places import CourseError
 
@@ -66,7 +65,7 @@ def reload_instructions(exercise: str) -> str:
 
 
 def fill_in_solutions(
-    path: Path, lesson_path: Path, answers: Mapping[str, str], solved: Collection[str]
+    path: Path, original: notebooks.Notebook, answers: Mapping[str, str], solved: Collection[str]
 ) -> str:
     """Return a learner's notebook as JSON with solutions in its unanswered cells, or "" if nothing changes.
 
@@ -75,7 +74,7 @@ def fill_in_solutions(
     """
     notebook = notebooks.read(path)
     try:
-        placed = place_cells(notebook, read_lesson_file(lesson_path))
+        placed = place_cells(notebook, original)
     except (AttributeError, KeyError, TypeError, ValueError) as error:
         raise NotebookError(f"{path.name} has malformed cells.") from error
     answer_cells = {item.exercise: item.cell for item in placed if item.cell and item.stands_for(ANSWER)}

@@ -15,8 +15,7 @@ from typing import Any
 from aurora_lab.common.home import Home
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.formats import notebooks
-from aurora_lab.course.formats.editions import select_edition_of_file
-from aurora_lab.course.formats.plaintext import read_lesson_file
+from aurora_lab.course.formats.editions import read_edition, select_edition_of_file
 from aurora_lab.course.kernel.definitions import Transform, cell_definitions, execute_definitions
 from aurora_lab.course.kernel.notebook_name import find_notebook_name
 from aurora_lab.course.places import CourseError, find_places
@@ -32,12 +31,12 @@ def resume_lesson(home: Home, lesson: str, shell: Any) -> Card:
     if shell is None:
         raise CourseError("`lab.resume()` only works in a notebook: run it in a cell.")
     entries = LessonRecord(home, lesson).entries()
-    notebook_path = select_edition_of_file(find_places(), lesson, open_notebook).notebook_path(lesson)
+    original = read_edition(select_edition_of_file(find_places(), lesson, open_notebook), lesson)
     namespace = shell.user_ns
     skipped: set[str] = set()
     until = max(entries, key=_exercise_number, default=f"{lesson}.0")
     defined, missing = execute_definitions(
-        lesson_definitions(notebook_path, until, shell.transform_cell, skipped), namespace
+        lesson_definitions(original, until, shell.transform_cell, skipped), namespace
     )
     for entry in entries.values():
         for name, value in entry.get("evidence", {}).items():
@@ -98,14 +97,14 @@ def _format_names(variable_names: list[str]) -> str:
 
 
 def lesson_definitions(
-    notebook_path: Path, until: str, transform: Transform, skipped: set[str] | None = None
+    notebook: notebooks.Notebook, until: str, transform: Transform, skipped: set[str] | None = None
 ) -> Iterator[ast.stmt]:
     """Yield the definitions in given cells, up to the answer of the exercise after `until` (such as `08.3`).
 
     Names that only an experiment assigns are added to `skipped`.
     """
     read_only_functions: set[str] = set()
-    for cell in read_lesson_file(notebook_path).cells:
+    for cell in notebook.cells:
         mark = cell.metadata.get("aurora_lab", {})
         if mark.get("role") == "answer" and _exercise_number(mark["exercise"]) > _exercise_number(until):
             return

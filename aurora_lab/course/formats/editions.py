@@ -1,8 +1,8 @@
 """Names, archives and finds the *editions* of a lesson: its versions that differ in code or in what is optional.
 
 A grader needs the lesson as the learner got it, for the exercises that count and for the cells that it puts back. So
-`build` stamps each notebook with its edition, and archives the one that it replaces in `lessons/.editions/` and
-`solutions/.editions/`. All editions share today's checks.
+`build` stamps each notebook with its edition, and archives the one that it replaces (`edition_archive.py`).
+All editions share today's checks.
 """
 
 from __future__ import annotations
@@ -17,17 +17,22 @@ from dataclasses import replace
 from functools import lru_cache
 from pathlib import Path
 
-from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.cell_matching import code_and_headings, detect_lesson, normalize_source
+from aurora_lab.course.formats.edition_archive import (
+    add_to_archive,
+    archive_path,
+    locate_editions,
+    read_archived,
+)
 from aurora_lab.course.formats.lesson_source import ANSWER_PROMPT, strip_solution_markers
 from aurora_lab.course.formats.notebooks import Notebook, NotebookError
 from aurora_lab.course.formats.plaintext import notebook_to_text, read_lesson_file
-from aurora_lab.course.places import EDITIONS_FOLDER, CourseError, CoursePaths, find_places
+from aurora_lab.course.places import CourseError, CoursePaths, find_places
 
 Answers = dict[str, str]
 """The source of each answer cell, by exercise id."""
-ARCHIVE_HEADER = "# An earlier edition of lesson {lesson}, written by `aurora-lab build`. See ../README.md.\n"
+ARCHIVE_HEADER = "# An earlier edition of lesson {lesson}, written by `aurora-lab build`.\n"
 
 
 def name_edition(lesson: str, notebook: Notebook) -> str:
@@ -50,23 +55,37 @@ def read_stamp(notebook: Notebook) -> str:
 
 def read_edition(edition: CoursePaths, lesson: str) -> Notebook:
     """Return the lesson as learners got it. Raise CourseError or NotebookError."""
-    return read_lesson_file(edition.notebook_path(lesson))
+    return read_archived(_locate(edition, lesson), edition.edition)
+
+
+def read_solved_edition(edition: CoursePaths, lesson: str) -> Notebook:
+    """An archived one has only the answers. Raise CourseError or NotebookError, as in a course without `solutions/`."""
+    return read_archived(_locate(edition, lesson, solved=True), edition.edition)
+
+
+def _locate(edition: CoursePaths, lesson: str, *, solved: bool = False) -> Path:
+    if not edition.edition:
+        return edition.solved_notebook_path(lesson) if solved else edition.notebook_path(lesson)
+    folder = edition.solutions if solved else edition.lessons
+    if path := locate_editions(folder, lesson).get(edition.edition):
+        return path
+    raise CourseError(f"In {folder}: edition {edition.edition} of lesson {lesson} isn't archived.")
 
 
 def _read_shared(edition: CoursePaths, lesson: str) -> Notebook:
     """Like `read_edition`, but cached, so the result must not be changed."""
-    path = edition.notebook_path(lesson)
-    return _read_cached(path, path.stat().st_mtime_ns)
+    path = _locate(edition, lesson)
+    return _read_cached(path, edition.edition, path.stat().st_mtime_ns)
 
 
 @lru_cache(32)
-def _read_cached(path: Path, _mtime_ns: int) -> Notebook:
-    return read_lesson_file(path)
+def _read_cached(path: Path, edition: str, _mtime_ns: int) -> Notebook:
+    return read_archived(path, edition)
 
 
 def list_editions(paths: CoursePaths, lesson: str) -> list[CoursePaths]:
-    """Return the current edition of a lesson, and then the archived ones. Their names imply no order."""
-    archived = {path.parent.name for path in (paths.lessons / EDITIONS_FOLDER).glob(f"*/{lesson}_*")}
+    """Return the current edition, and then the archived ones, whose names imply no order. Raise CourseError."""
+    archived = locate_editions(paths.lessons, lesson)
     return [paths, *(replace(paths, edition=name) for name in sorted(archived))]
 
 
@@ -161,7 +180,7 @@ def read_answers(notebook: Notebook) -> Answers:
 
 def read_solutions(edition: CoursePaths, lesson: str) -> Answers:
     """Raise CourseError or NotebookError, as in a course without `solutions/`."""
-    return read_answers(read_lesson_file(edition.solved_notebook_path(lesson)))
+    return read_answers(read_solved_edition(edition, lesson))
 
 
 def read_solution(edition: CoursePaths, exercise: str) -> str:
@@ -170,12 +189,11 @@ def read_solution(edition: CoursePaths, exercise: str) -> str:
 
 
 def archive_edition(paths: CoursePaths, lesson: str) -> Path:
-    """Archive a lesson's built notebook and its solutions, unless the archive has them. Return the notebook's folder.
+    """Archive a lesson's built notebook and its solutions, unless the archive has them. Return the archive.
 
     Raise CourseError, NotebookError or OSError.
     """
-    path = paths.notebook_path(lesson)
-    notebook = notebooks.read(path)
+    notebook = notebooks.read(paths.notebook_path(lesson))
     archived = {paths.lessons: notebook}
     with suppress(CourseError, NotebookError):
         solved = notebooks.read(paths.solved_notebook_path(lesson))
@@ -188,11 +206,10 @@ def archive_edition(paths: CoursePaths, lesson: str) -> Path:
             archived[paths.solutions] = solved
     name = read_stamp(notebook) or name_edition(lesson, notebook)
     for folder, content in archived.items():
-        target = folder / EDITIONS_FOLDER / name / f"{path.stem}.py"
-        if not any(target.parent.glob(f"{lesson}_*")):
-            target.parent.mkdir(parents=True, exist_ok=True)
-            write_atomically(target, notebook_to_text(content, lesson, ARCHIVE_HEADER), mode=0o644)
-    return paths.lessons / EDITIONS_FOLDER / name
+        if name not in locate_editions(folder, lesson):
+            text = notebook_to_text(content, lesson, ARCHIVE_HEADER)
+            add_to_archive(archive_path(folder, lesson), name, text)
+    return archive_path(paths.lessons, lesson)
 
 
 def main(arguments: Sequence[str]) -> None:

@@ -20,7 +20,7 @@ from functools import cache
 from pathlib import Path
 
 from aurora_lab.course.formats import notebooks
-from aurora_lab.course.formats.plaintext import read_lesson_file
+from aurora_lab.course.formats.editions import read_edition
 from aurora_lab.course.places import CourseError, CoursePaths
 
 WORD_TABLE_FILE = "own_words.toml"
@@ -97,7 +97,7 @@ def write_lesson_variant(
 ) -> None:
     """Write a learner's variant of a lesson and its checks, labeled with `learner`. Raises CourseError, OSError."""
     substitute = build_word_substitution(paths.checks, lesson, key)
-    notebook = read_lesson_file(paths.notebook_path(lesson))
+    notebook = read_edition(paths, lesson)
     for cell in notebook.cells:
         cell.source = substitute(cell.source)
     notebook.metadata[VARIANT_METADATA_KEY] = key

@@ -22,6 +22,7 @@ from pathlib import Path
 from aurora_lab.common.home import Home
 from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.formats.plaintext import read_lesson_file
 from aurora_lab.course.overview.review import read_prediction
 from aurora_lab.course.places import Catalog, CatalogEntry, find_places, read_catalog
 from aurora_lab.course.records.checkpoint_record import read_checkpoint
@@ -324,7 +325,7 @@ def _describe_exercises(entry: CatalogEntry) -> dict[str, Document]:
     lesson = load_lesson(find_places().checks_path(entry.number))
     descriptions = {}
     for exercise in entry.exercises:
-        question, options = read_prediction(entry.path, exercise)
+        question, options = read_prediction(read_lesson_file(entry.path), exercise)
         descriptions[exercise] = {
             "title": lesson[exercise].title,
             "extra": exercise in entry.optional_exercises,

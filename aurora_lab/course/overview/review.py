@@ -9,14 +9,13 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, date, datetime
-from pathlib import Path
 from random import Random
 
 from aurora_lab.common.home import Home
 from aurora_lab.common.wording import pluralize
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.facts import strip_emphasis
-from aurora_lab.course.formats.notebooks import cell_mark
+from aurora_lab.course.formats.notebooks import Notebook, cell_mark
 from aurora_lab.course.formats.plaintext import read_lesson_file
 from aurora_lab.course.places import Catalog, CoursePaths
 from aurora_lab.course.records.progress import FORGOTTEN, ProgressLog
@@ -67,7 +66,7 @@ def load_question(paths: CoursePaths, exercise: str) -> Question:
     lesson = exercise.partition(".")[0]
     prediction = load_lesson(paths.checks_path(lesson))[exercise].prediction
     assert prediction is not None, f"{exercise} has no prediction"
-    text = _read_prediction_markdown(paths.notebook_path(lesson), exercise)
+    text = _read_prediction_markdown(read_lesson_file(paths.notebook_path(lesson)), exercise)
     return Question(
         exercise,
         prediction.question or _parse_question_text(text),
@@ -77,8 +76,8 @@ def load_question(paths: CoursePaths, exercise: str) -> Question:
     )
 
 
-def read_prediction(notebook: Path, exercise: str) -> tuple[str, dict[str, str]]:
-    """Return a prediction's question as the lesson asks it, and its options by letter. Raises NotebookError."""
+def read_prediction(notebook: Notebook, exercise: str) -> tuple[str, dict[str, str]]:
+    """Return a prediction's question as the lesson asks it, and its options by letter."""
     question, options = parse_prediction(_read_prediction_markdown(notebook, exercise))
     return strip_emphasis(question), {letter: strip_emphasis(option) for letter, option in options.items()}
 
@@ -89,10 +88,10 @@ def parse_prediction(prose: str) -> tuple[str, dict[str, str]]:
     return " ".join(paragraph.removeprefix("**Predict** first.").split()), dict(_parse_options(prose))
 
 
-def _read_prediction_markdown(notebook: Path, exercise: str) -> str:
+def _read_prediction_markdown(notebook: Notebook, exercise: str) -> str:
     """Return the Markdown cell that precedes an exercise's prediction cell."""
     prose = ""
-    for cell in read_lesson_file(notebook).cells:
+    for cell in notebook.cells:
         if cell.cell_type == "markdown":
             prose = str(cell.source)
         elif cell_mark(cell).get("role") == "prediction" and cell_mark(cell).get("exercise") == exercise:

@@ -14,8 +14,9 @@ from functools import cache
 from pathlib import Path
 from time import monotonic
 
+from aurora_lab.course.formats.edition_archive import list_archive_files
 from aurora_lab.course.formats.own_words import WORD_TABLE_FILE
-from aurora_lab.course.places import EDITIONS_FOLDER, CourseError, find_places
+from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.emulator.controlplane.release import release_version
 from aurora_lab.grader.grade import GradeOptions
 from aurora_lab.grader.report import Attempt, Submission, submission_from_dict, write_reports
@@ -52,7 +53,7 @@ def _course_digest(lesson: str) -> bytes:
             *course.checks.glob(WORD_TABLE_FILE),
         ]
         for folder in (course.lessons, course.solutions):
-            files += [*folder.glob(f"{lesson}_*"), *folder.glob(f"{EDITIONS_FOLDER}/*/{lesson}_*")]
+            files += [*folder.glob(f"{lesson}_*"), *list_archive_files(folder, lesson)]
         return hashlib.sha256(b"".join(file.read_bytes() for file in sorted(files))).digest()
     except (CourseError, OSError):
         return b""

@@ -11,18 +11,22 @@ Features that many submissions have are ignored, too. So only pairs that share a
 
 from __future__ import annotations
 
+import json
 import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import combinations
-from pathlib import Path
 
 from aurora_lab.course.formats.cell_roles import code_lines
-from aurora_lab.course.formats.editions import list_editions, read_edition, read_solutions
+from aurora_lab.course.formats.editions import (
+    list_editions,
+    read_edition,
+    read_solutions,
+    read_solved_edition,
+)
 from aurora_lab.course.formats.lesson_source import SOLUTION_BEGIN
 from aurora_lab.course.formats.notebooks import NotebookError
-from aurora_lab.course.formats.plaintext import read_lesson_file
 from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.grader.report import Submission
 
@@ -138,15 +142,15 @@ def _course_features(lesson: str) -> tuple[set[str], set[bytes]]:
     """Return the trigrams and fingerprints of the course itself, which anyone may have. Raise CourseError."""
     course = find_places()
     editions = list_editions(course, lesson)
-    files = [edition.notebook_path(lesson) for edition in editions]
+    originals = [read_edition(edition, lesson) for edition in editions]
     for edition in editions:
-        with suppress(CourseError):  # a course for learners has no solutions
-            files += filter(Path.exists, [edition.solved_notebook_path(lesson)])
-    texts = [cell.source for path in files for cell in read_lesson_file(path).cells]
+        with suppress(CourseError, NotebookError):  # a course for learners has no solutions
+            originals.append(read_solved_edition(edition, lesson))
+    texts = [cell.source for notebook in originals for cell in notebook.cells]
     texts += [re.sub(r"### \w+ SOLUTION", "", text) for text in texts]
     texts += [path.read_text(encoding="utf-8") for path in course.check_files(lesson)]
     return set().union(*map(_extract_trigrams, texts)), set().union(
-        *(extract_fingerprints(path.read_bytes()) for path in files)
+        *(extract_fingerprints(json.dumps(notebook).encode()) for notebook in originals)
     )
 
 

@@ -71,7 +71,7 @@ def test_solutions_fill_only_blank_cells_and_stand_below_unchecked_answers(tmp_p
 
     def fill(solution):
         answers = {f"00.{number}": f"{solution}({number})" for number in (1, 2, 3, 4)}
-        return checkpoint.fill_in_solutions(path, lesson_path, answers, ["00.1"])
+        return checkpoint.fill_in_solutions(path, notebooks.read(lesson_path), answers, ["00.1"])
 
     path.write_text(fill("solve"), encoding="utf-8")
     filled = notebooks.read(path)
