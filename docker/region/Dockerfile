@@ -1,11 +1,14 @@
 # The region alone, for the tests of programs in any language; docs/applications/container.md says how to use it.
 # In the repository's folder:
 #
-#   docker build -t aurora-lab/region:0.2.0 -f docker/region/Dockerfile .
+#   docker build -t aurora-lab/region:0.3.0 -f docker/region/Dockerfile .
 #
 # BASE may be any Debian or Ubuntu with tzdata, Python 3.11 or newer and its venv.
 ARG BASE=python:3.13-slim-bookworm
 FROM ${BASE} AS build
+# It decides the order of init scripts.
+RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends locales \
+    && mkdir -p /usr/lib/locale && localedef --no-archive -i en_US -f UTF-8 en_US.UTF-8
 COPY LICENSE /source/
 COPY aurora_lab /source/aurora_lab
 COPY docker/region /source/docker/region
@@ -32,6 +35,7 @@ RUN mkdir /docker-entrypoint-initdb.d \
     && apt-get update \
     && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends xz-utils zstd \
     && rm -rf /var/lib/apt/lists/*
+COPY --from=build /usr/lib/locale/en_US.utf8 /usr/lib/locale/en_US.utf8
 COPY --from=build /opt /opt
 COPY --from=build /var/lib/aurora-lab /var/lib/aurora-lab
 COPY --from=build --chown=aurora:aurora /templates /opt/aurora-lab/templates

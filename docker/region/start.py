@@ -62,6 +62,8 @@ IGNORED_PARAMETERS = frozenset({"fsync", "full_page_writes"})
 
 
 def main(arguments: Sequence[str]) -> int:
+    if arguments and arguments[0] != "postgres" and not arguments[0].startswith("-"):
+        return run_other_command(arguments)
     for signum in (signal.SIGTERM, signal.SIGINT):
         signal.signal(signum, lambda *_: sys.exit(0))
     READY_FILE.unlink(missing_ok=True)
@@ -97,6 +99,15 @@ def main(arguments: Sequence[str]) -> int:
         client.stop_region(home)
 
 
+def run_other_command(arguments: Sequence[str]) -> int:
+    """Replace this process with a command such as `bash`, as the postgres image does. Return only if that fails."""
+    try:
+        os.execvp(arguments[0], list(arguments))
+    except OSError as error:
+        click.echo(f"{arguments[0]}: {error.strerror}", err=True)
+    return 127
+
+
 def start_region_and_load_boto3(home: Home, cluster: str, *, publish: bool) -> int:
     """Run `start_region`, and load boto3 meanwhile to save time. Return the region's process ID.
 
@@ -104,7 +115,7 @@ def start_region_and_load_boto3(home: Home, cluster: str, *, publish: bool) -> i
     """
     with ThreadPoolExecutor(1) as executor:
         future = executor.submit(start_region, home, cluster, publish=publish)
-        import boto3  # noqa: PLC0415
+        import boto3
 
         boto3.client("rds", DEFAULT_REGION, aws_access_key_id=DUMMY_KEY, aws_secret_access_key=DUMMY_SECRET)
         return future.result()
@@ -131,18 +142,17 @@ def write_password_file(login: Login) -> None:
 
 
 def parse_parameters(arguments: Sequence[str]) -> dict[str, str]:
-    """Return the parameters in `postgres -c NAME=VALUE …`. Raise ValueError for any other arguments."""
-    tokens = list(arguments)
-    if tokens[:1] == ["postgres"]:
-        del tokens[0]
-    pairs = [token.partition("=") for token in tokens[1::2]]
-    if (
-        any(token != "-c" for token in tokens[::2])
-        or len(tokens) % 2
-        or not all(value for *_, value in pairs)
-    ):
-        raise ValueError(f"{' '.join(tokens)!r} isn't understood. Set parameters with `-c NAME=VALUE`.")
-    return {name: value for name, _, value in pairs if name not in IGNORED_PARAMETERS}
+    """Return the parameters in `postgres -c NAME=VALUE --NAME=VALUE …`. Raise ValueError for any other arguments."""
+    tokens = iter(arguments[1:] if list(arguments[:1]) == ["postgres"] else arguments)
+    parameters = {}
+    for token in tokens:
+        name, _, value = (next(tokens, "") if token == "-c" else token[2:]).partition("=")
+        if not (token.startswith(("-c", "--")) and name and value):
+            raise ValueError(
+                f"{' '.join(arguments)!r} isn't understood. Set parameters with `-c NAME=VALUE`."
+            )
+        parameters[name.replace("-", "_")] = value
+    return {name: value for name, value in parameters.items() if name not in IGNORED_PARAMETERS}
 
 
 def start_region(home: Home, cluster: str, *, publish: bool = True) -> int:

@@ -22,7 +22,7 @@ from support.live.debian_image import ensure_base_image
 from support.waiting import eventually
 
 EXAMPLES = ROOT / "docker" / "region" / "examples"
-IMAGE = "aurora-lab/region:0.2.0"
+IMAGE = "aurora-lab/region:0.3.0"
 WRITER = "aurora.cluster-clocalregion.us-west-2.rds.amazonaws.com"
 READER = "aurora.cluster-ro-clocalregion.us-west-2.rds.amazonaws.com"
 CA_FILE = "/data/certificates/global-bundle.pem"
@@ -165,6 +165,10 @@ def test_reserved_user_name_prints_one_line_error() -> None:
     assert len(result.stderr.splitlines()) == 1
 
 
+def test_other_command_runs_in_place_of_the_region() -> None:
+    assert docker("run", "--rm", IMAGE, "bash", "-c", "id -un") == "aurora"
+
+
 @pytest.fixture
 def scripts(tmp_path: Path) -> Path:
     """Init scripts of each kind. The slow one shows whether a client is let in too early."""
@@ -175,12 +179,12 @@ def scripts(tmp_path: Path) -> Path:
         "1 schema.sql": b"CREATE EXTENSION pgcrypto; CREATE TABLE steps (name text, number serial);",
         "2.sql.gz": gzip.compress(insert("gz").encode()),
         "3.sql.xz": lzma.compress(insert("xz").encode()),
-        "4.sh": f'sleep 3; docker_process_sql -c "{insert("sourced")}"'.encode(),
-        "5.sh": f'#!/bin/sh\npsql -U "$POSTGRES_USER" -d "$POSTGRES_DB" -c "{insert("executed")}"'.encode(),
+        "more.sh": f'sleep 3; docker_process_sql -c "{insert("sourced")}"'.encode(),
+        "Seed.sh": f'#!/bin/sh\npsql -U "$POSTGRES_USER" -d "$POSTGRES_DB" -c "{insert("executed")}"'.encode(),
         "README.md": b"It is no script.",
     }.items():
         (folder / name).write_bytes(content)
-        (folder / name).chmod(0o755 if name == "5.sh" else 0o644)
+        (folder / name).chmod(0o755 if name == "Seed.sh" else 0o644)
     folder.chmod(0o755)
     return folder
 

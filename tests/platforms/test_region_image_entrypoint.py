@@ -150,6 +150,10 @@ def test_parameters_are_read_except_those_that_aurora_fixes(entrypoint: ModuleTy
     arguments = ["-c", "fsync=off", "-c", "full_page_writes=off", "-c", "search_path=a=b"]
     assert entrypoint.parse_parameters(arguments) == {"search_path": "a=b"}
     assert entrypoint.parse_parameters(["postgres", *arguments]) == {"search_path": "a=b"}
+    assert entrypoint.parse_parameters(["--max-connections=50", "-cjit=on"]) == {
+        "max_connections": "50",
+        "jit": "on",
+    }
 
 
 @pytest.mark.essential
