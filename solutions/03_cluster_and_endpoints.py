@@ -127,8 +127,8 @@ lab.check("03.1")
 #
 # ## 2 · A failover at the box office
 #
-# The next cell creates a table, and sells the first ticket. The box office's `host` setting is the instance endpoint of
-# `tickets-1`, which works for now.
+# The next cell creates a table, and sells the first ticket. `host` is the box office's setting. Whoever set it up saw
+# that it worked, and went home.
 
 # %%
 lab.query(
@@ -149,15 +149,15 @@ def sell(number, host):
         print(f"Ticket {number} failed: {error}")
 
 
-host = instance_endpoint("tickets-1")
+host = f"tickets-1.{suffix}"
 sell(1, host)
 
 # %% [markdown]
-# **Predict.** After a failover, `tickets-2` is the writer. Where does `host` point now?
+# **Predict.** After a failover, `tickets-2` is the writer. What happens to the next write?
 #
-# - **a** to `tickets-2`
-# - **b** to `tickets-1`, which is now a reader
-# - **c** nowhere
+# - **a** it succeeds, on `tickets-2`
+# - **b** it fails, and so does every later one
+# - **c** it fails, but a retry succeeds
 
 # %% predict="03.2"
 choice = "?"
@@ -175,19 +175,17 @@ while tickets.writer() == "tickets-1":  # on AWS, the status may not change at o
     time.sleep(1)
 tickets.wait_until_available()
 sell(2, host)
-lab.reveal("03.2")
 
 # %%
 lab.map()
 
 # %% [markdown]
-# ### 03.2 Fix the setting
+# ### 03.2 Reopen the box office
 #
-# The failover has closed the box office. Set `host` so that ticket 3 sells, and so that nobody has to change the setting
-# after the next failover. You have `cluster_endpoint`, `reader_endpoint` and `instance_endpoint(name)`.
+# The cluster is healthy, but the box office can't sell. Use the error and the map to find out why. Then get ticket 3
+# sold, in a way that needs no change after the next failover.
 
 # %% exercise="03.2"
-host = instance_endpoint("tickets-1")
 ### BEGIN SOLUTION
 host = cluster_endpoint
 ### END SOLUTION
@@ -201,8 +199,8 @@ lab.check("03.2")
 # writer through a cached DNS answer. Applications on AWS see both errors, and have to retry.
 
 # %% [markdown]
-# A reader refuses every write [7.12]. If you see "read-only transaction" in an error, check which instance you're
-# connected to.
+# `host` was the instance endpoint of `tickets-1`. It stayed with that instance, which is now a reader, and a reader
+# refuses every write [7.12]. If you see "read-only transaction" in an error, check which instance you're connected to.
 
 # %% [markdown]
 # ## Optional: connections, not queries

@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "05"
 #     title: Hands-on with psql
-#     minutes: 60
+#     minutes: 70
 #     objectives:
 #       - create and delete an Aurora PostgreSQL cluster with the AWS CLI
 #       - connect with psql, and say what else that takes on AWS
@@ -33,7 +33,7 @@
 # |---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|
 # | minutes | 7 | 6 | 7 | 6 | 5 | 7 | 5 | 7 | 6 | 11 | 6 | 7 | 6 | 5 | 5 | 7 |
 #
-# 05.5 to 05.7, 05.9 and the rehearsal (05.12 to 05.16) are optional, and aren't part of the 60 minutes.
+# 05.5 to 05.7, 05.9 and the rehearsal (05.12 to 05.16) are optional, and aren't part of the 70 minutes.
 #
 # The most common mistake is a missing backslash at the end of a line, or a space after it.
 
@@ -746,8 +746,8 @@ lab.check("05.12")
 # A token is a password that is valid for 15 minutes, and for one database user [7.44]. An express cluster's user is
 # `postgres`.
 #
-# `NAME=$(command)` stores what the command prints in a variable. These commands look up the cluster endpoint, make a token,
-# and store a row. Fill in the two gaps.
+# `NAME=$(command)` stores what the command prints in a variable, and `"$NAME"` is its value. These commands look up the
+# cluster endpoint, make a token, and store a row. Fill in the two gaps.
 #
 # ```sh
 # ENDPOINT=$(aws rds describe-db-clusters --db-cluster-identifier trial \
@@ -812,6 +812,7 @@ lab.check("05.14")
 # ask() {
 #   ENDPOINT=$(aws rds describe-db-clusters --db-cluster-identifier trial \
 #     --query "DBClusters[0].${1}" --output text) &&
+#   if [ "$ENDPOINT" = None ]; then echo "No field $1. Check the capitals."; false; fi &&
 #   TOKEN=$(aws rds generate-db-auth-token --hostname "$ENDPOINT" --port "$PGPORT" \
 #     --username postgres) &&
 #   PGPASSWORD="$TOKEN" psql -h "$ENDPOINT" -U postgres -d postgres \
@@ -881,7 +882,8 @@ lab.check("05.16")
 #    sign-in, a budget that warns you by email, psql and the certificate file.
 # 2. Open your own terminal, not the lab's, and paste the block below. An empty `AWS_PAGER` keeps the CLI from pausing its
 #    output.
-# 3. Paste this section's cells one at a time, without the line `%%bash`. Finish with the three lists.
+# 3. Paste this section's `%%bash` cells one at a time, without that line. Skip the Python cells. Finish with the three
+#    lists.
 #
 # ```sh
 # export AWS_PROFILE=aurora-trial AWS_PAGER="" PGPORT=5432
@@ -890,6 +892,14 @@ lab.check("05.16")
 # ```
 
 # %% [markdown]
+# AWS has no undo. If you created the cluster with the wrong `MaxCapacity`, change it:
+#
+# ```sh
+# aws rds modify-db-cluster --db-cluster-identifier trial --apply-immediately \
+#   --serverless-v2-scaling-configuration MinCapacity=0,MaxCapacity=2 \
+#   --query DBCluster.Status
+# ```
+#
 # If you lose track, this command finds the cluster by its tags, and deletes it after asking you:
 #
 # ```sh

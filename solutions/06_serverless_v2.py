@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "06"
 #     title: Serverless v2
-#     minutes: 60
+#     minutes: 70
 #     objectives:
 #       - read an instance's capacity from CloudWatch, and predict which readers scale with the writer
 #       - explain when a cluster pauses and resumes
@@ -606,7 +606,7 @@ needed = [requests / REQUESTS_PER_ACU for requests in REQUESTS]  # in ACUs
 app.plot_range(needed)
 
 # %% [markdown]
-# **The working set** is the data that queries read all the time. It should fit into the **buffer cache**, which shrinks
+# **The working set** is the data that queries read all the time. It should fit into the **page cache**, which shrinks
 # when an instance scales down [5.13]. The next peak then has to read the evicted pages from storage, which is slow, and
 # is billed as I/O [8.30]. (The lab's cache has a fixed size.)
 
@@ -627,19 +627,18 @@ app.plot_range(needed)
 # | ACUs for | rule | where it holds |
 # |---|---|---|
 # | **memory** | the working set in GiB ÷ 1.35 | PostgreSQL, from 8 ACUs up. For MySQL, divide by 1.08 [5.26] |
-# | | if that is below 8 ACUs, add 0.5 to it | our estimate, so check `shared_buffers`: 0.5 ACUs have only 128 MiB of cache [5.26] |
+# | | for a result below 8, add 0.5 ACUs | our estimate, so check `shared_buffers`: 0.5 ACUs have only 128 MiB of cache [5.26] |
 # | **load** | the peak, plus 30% of headroom | AWS's rule of thumb [5.27] |
 
 # %% [markdown]
 # Set the **minimum** to the ACUs for memory [5.10], or to 0 if clients can wait for a resume and a cold cache. Set the
-# **maximum** to the ACUs for load. If that is less than 30% above the ACUs for memory, raise it that far, so that the
-# instance has room to scale.
+# **maximum** to the ACUs for load, but to at least 1.3 times the ACUs for memory. That leaves the instance room to scale.
 # The budget must cover all instances at the maximum for a month, which is 730 hours [5.27].
 
 # %% [markdown]
 # The maximum also limits PostgreSQL's connections, to about 200 per ACU and at most 5,000. With a minimum below 1, it's
-# at most 2,000 [5.11]. AWS recommends a minimum of at least 2 with Performance Insights, and 8 for a global database's
-# primary cluster [5.10].
+# at most 2,000 [5.11]. AWS recommends a minimum of at least 8 for a global database's primary cluster, and at least 2 if
+# you turn on Performance Insights, which records what the database is busy with [5.10].
 
 # %% [markdown]
 # ### 06.9 Choose the range

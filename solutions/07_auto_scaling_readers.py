@@ -157,7 +157,7 @@ rail.add_instance("rail-2", size="db.t4g.medium")
 rail.add_instance("rail-3", size="db.t4g.medium")
 
 # %% [markdown]
-# **Predict.** Once these two carry all 8 connections, how many readers does auto scaling **add**?
+# **Predict.** The app has 8 connections. If auto scaling works as intended, how many readers does it **add**?
 #
 # - **a** 4, one for every two connections
 # - **b** 3
@@ -490,13 +490,8 @@ lab.predict("07.7", choice)
 # You're paying for three idle readers. Find the setting that blocks scale-in, and correct it. In the morning, the cluster
 # must still be able to grow to six readers.
 #
-# | possible cause [6.9] | call that shows it |
-# |---|---|
-# | the policy has `DisableScaleIn`, or a long cooldown | `describe_scaling_policies` |
-# | scaling is suspended, or has reached a limit | `describe_scalable_targets` |
-# | auto scaling decided not to scale [6.16] | `describe_scaling_activities`, with `IncludeNotScaledActivities=True` |
-#
-# All three are methods of `scaling`, and need `ServiceNamespace="rds"`.
+# `scaling` has the methods `describe_scaling_policies`, `describe_scalable_targets` and `describe_scaling_activities`.
+# Each needs `ServiceNamespace="rds"`.
 
 # %% exercise="07.7"
 ### BEGIN SOLUTION
@@ -519,6 +514,14 @@ lab.check("07.7")
 
 # %% [markdown]
 # Auto scaling **removes only the readers that it added** [6.8]. You pay for the others until you delete them.
+#
+# Here, the minimum was the cause. At work, go through these:
+#
+# | possible cause [6.9] | call that shows it |
+# |---|---|
+# | the policy has `DisableScaleIn`, or a long cooldown | `describe_scaling_policies` |
+# | scaling is suspended, or has reached a limit | `describe_scalable_targets` |
+# | auto scaling decided not to scale [6.16] | `describe_scaling_activities`, with `IncludeNotScaledActivities=True` |
 #
 # If the settings are right and nothing scales, check that the alarm has fired [6.10], and that every instance is
 # `available` [6.6].

@@ -61,18 +61,16 @@ lab.map()
 # %% [markdown]
 # ## 1 · Which reader is promoted?
 #
-# Each instance has a **promotion tier**, a number from 0 to 15. The default is 1 [4.11].
+# | instance | role | memory |
+# |---|---|---|
+# | `toll-1` | writer | 16 GiB |
+# | `toll-2` | reader | 32 GiB |
+# | `toll-3` | reader, for reports | 4 GiB |
 #
-# | instance | role | memory | tier |
-# |---|---|---|---|
-# | `toll-1` | writer | 16 GiB | 1 |
-# | `toll-2` | reader | 32 GiB | 1 |
-# | `toll-3` | reader, for reports | 4 GiB | 0 |
+# **Predict.** The writer crashes. Which reader does Aurora promote?
 #
-# **Predict.** `toll-1` crashes. Which reader becomes the writer?
-#
-# - **a** `toll-2`, because it's the largest
-# - **b** `toll-3`, because it has the lowest tier number
+# - **a** always the largest one
+# - **b** that depends on how the readers were set up
 # - **c** the one with the most recent data
 
 # %% predict="08.1"
@@ -86,13 +84,17 @@ lab.predict("08.1", choice)
 toll.kill_writer()  # simulates a crash
 toll.wait_until_available()
 print("The writer is", toll.writer())
-lab.reveal("08.1")
 
 # %% [markdown]
-# ### 08.1 Change the promotion order
+# ### 08.1 Replace the small writer
 #
-# `toll-3` is too small to be the writer. Hand its role to another instance, and make it Aurora's last choice. Even a
-# crash between these two steps must not promote it again. Which tier do you change, and which step comes first?
+# The smallest instance now handles all payments. Find out why Aurora chose it: `toll.instances()` returns each
+# instance's settings.
+#
+# Then make the largest instance the writer, and make `toll-3` Aurora's last choice. Keep all three instances. The writer
+# could crash again while you work, and that must not bring `toll-3` back.
+#
+# These calls fail over, and change a setting:
 #
 # ```python
 # rds.failover_db_cluster(DBClusterIdentifier="toll")
@@ -101,7 +103,7 @@ lab.reveal("08.1")
 # ```
 #
 # ```python
-# rds.modify_db_instance(DBInstanceIdentifier=..., PromotionTier=..., ApplyImmediately=True)
+# rds.modify_db_instance(DBInstanceIdentifier=..., ApplyImmediately=True)  # add the setting
 # toll.wait_until_available()
 # ```
 #
@@ -126,6 +128,7 @@ print("The writer is", toll.writer())
 lab.check("08.1")
 
 # %% [markdown]
+# Each instance has a **promotion tier**, a number from 0 to 15. The default is 1 [4.11], and `toll-3` had 0.
 # Aurora promotes the reader with the lowest tier number and, within a tier, the largest one [4.9]. After five failed
 # attempts, it ignores the tiers [4.10]. So any reader can end up as the writer.
 

@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "09"
 #     title: The cost model
-#     minutes: 55
+#     minutes: 70
 #     objectives:
 #       - measure the page reads and log writes of a request, and scale them up to a month
 #       - estimate an application's monthly bill, including its backups

@@ -166,10 +166,10 @@ try_to_sell(GLOBAL, "Aoife")
 lab.map(region="eu-west-1")
 
 # %% [markdown]
-# ## 2 · Replication lag
+# ## 2 · The site in Ireland
 #
-# The site in Ireland now **reads locally and writes to Oregon**. A secondary is typically less than a second behind
-# [9.2]. In this experiment, the lag is a full second.
+# The site in Ireland now **reads locally and writes to Oregon**. It passed all its tests. Tonight, the tickets go on
+# sale, and both Regions are busy.
 #
 # Five fans open the page that lists their seats (`my_seats`). Then each buys a ticket (`buy`), and reloads the page.
 
@@ -202,13 +202,13 @@ choice = "b"
 lab.predict("10.2", choice)
 
 # %%
-shop.simulate_visits(buy, my_seats)
-lab.reveal("10.2")
+first_visits = shop.simulate_visits(buy, my_seats)
 
 # %% [markdown]
-# ### 10.2 Read your own writes
+# ### 10.2 Show fans their seats
 #
-# Change `buy` and `my_seats` so that both of these are true:
+# Fans have paid, but their page is empty. Find out where their seats are: `seats_of(fan, host)` takes any host name.
+# Then change `buy` and `my_seats` so that both of these are true:
 #
 # - Fans who have just bought a ticket see their seat **immediately**.
 # - Fans who are only browsing still read from **Ireland**. Most visitors only browse, and a round trip to Oregon is
@@ -249,7 +249,8 @@ lab.check("10.2")
 # can be a second out of date, and which can't.
 
 # %% [markdown]
-# With the usual lag, this bug rarely shows up in testing.
+# The cause was **replication lag**: each sale reached Ireland a full second later. A secondary is typically less than a
+# second behind [9.2], so this bug rarely shows up in testing. The fix is called **reading your own writes**.
 #
 # ## 3 · Switchover
 #

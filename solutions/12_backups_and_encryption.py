@@ -10,7 +10,7 @@
 #       - undo a mistake with a point-in-time restore, and keep the changes that came after it
 #       - say which backups survive a cluster's deletion, and what they cost
 #       - test a risky change on a clone, and measure the clone's storage
-#       - move a cluster to your own KMS key, and recover after the key is disabled
+#       - move a cluster to your own KMS key, and bring back a cluster that is down
 #     when_late: Skip 12.4 and 12.5. Nothing else depends on them. 12.8 and 12.9 are optional.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
@@ -25,7 +25,7 @@
 # leads to a question mark](attachment:12_the_way_back.png)
 #
 # A library records its loans in an Aurora cluster. This week, someone deletes the wrong rows, someone needs a test
-# copy, and someone disables the encryption key. The first cell sets the login for your queries.
+# copy, and someone's cleanup takes the database down. The first cell sets the login for your queries.
 
 # %% [markdown] tags=["instructor"]
 # | exercise | 12.1 | 12.2 | 12.3 | 12.4 | 12.5 | 12.6 | 12.7 | 12.8 | 12.9 |
@@ -43,6 +43,7 @@ import boto3
 import psycopg
 
 from aurora_lab import lab
+from aurora_lab.course.scenarios.lesson_12 import LibraryScenario
 
 os.environ.update(PGUSER="librarian", PGPASSWORD="quiet-please-12", PGDATABASE="library")
 rds = boto3.client("rds")
@@ -437,16 +438,19 @@ lab.check("12.6")
 # A cluster's key is set when you create the cluster, and can't be changed [11.13]. The new cluster doesn't have
 # anything that was written after the snapshot, so in production, stop the writes first.
 #
-# ## 7 · A disabled key
+# ## 7 · Monday morning
 #
-# On Monday, someone is cleaning up old keys, and disables one that they don't recognize. Later that day, they enable it
-# again. Nobody touches the database.
+# A colleague is cleaning up the AWS account. They don't touch anything in RDS.
+
+# %%
+LibraryScenario(moved).start_monday()
+
+# %% [markdown]
+# **Predict.** Suppose that the colleague undoes the change. What state is the cluster in afterward?
 #
-# **Predict.** What state is `library-own` in by then?
-#
-# - **a** it kept running, because its instance had the key in memory
-# - **b** it was down for a while, and came back when the key did
-# - **c** it's down until someone starts it
+# - **a** available, at once
+# - **b** available, after a few minutes
+# - **c** down, until someone does more
 
 # %% predict="12.7"
 choice = "?"
@@ -456,16 +460,13 @@ choice = "c"
 lab.predict("12.7", choice)
 
 # %% [markdown]
-# ### 12.7 Disable the key, and recover
+# ### 12.7 Bring the library back
 #
-# 1. Call `kms.disable_key(KeyId=key)`. Then wait until the cluster notices: `moved.wait_for_status("inaccessible")`.
-# 2. Call `kms.enable_key`, and look at `moved.describe()["Status"]`. Do what it takes to make the cluster available
-#    again. `moved.wait_for_status("available")` tells you if something is missing.
+# Find out why `library-own` is down, and make it available again, without restoring a backup. You can use the answer cell to
+# look around first. End your fix with `moved.wait_for_status("available")`.
 
 # %% exercise="12.7"
 ### BEGIN SOLUTION
-kms.disable_key(KeyId=key)
-moved.wait_for_status("inaccessible")
 kms.enable_key(KeyId=key)
 rds.start_db_cluster(DBClusterIdentifier="library-own")
 moved.wait_for_status("available")
@@ -481,6 +482,9 @@ lab.check("12.7")
 # within a week?
 
 # %% [markdown]
+# The colleague had disabled the key, and without it, nobody can read the volume. Enabling it isn't enough: you also have
+# to start the cluster.
+#
 # The cluster stays recoverable for **7 days** (but not if it's part of a global database). After that, you can only
 # restore from a backup [11.17]. But backups and snapshots are encrypted with the cluster's key [11.15], so if the key
 # is deleted, nobody can read them either.

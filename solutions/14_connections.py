@@ -8,7 +8,7 @@
 #     minutes: 50
 #     objectives:
 #       - find pooled connections that look healthy but can't write, and prevent them
-#       - put RDS Proxy in front of a cluster, and find the statement that stops it from sharing connections
+#       - put RDS Proxy in front of a cluster, and find out why it doesn't share connections
 #       - log in with IAM tokens and rotating passwords, without failed connections
 #     when_late: Skip 14.5, and the optional sections. Nothing else depends on them.
 #   kernelspec:
@@ -172,7 +172,9 @@ clients.fail_over_with_stale_dns(sell, "fixed")
 lab.check("14.2")
 
 # %% [markdown]
-# Now the client rejects a read-only connection immediately, and the pool retries until it reaches the writer.
+# Now the client rejects a read-only connection immediately, and the pool retries until it reaches the writer. The four
+# orders right after the failover were still lost: as long as DNS points to the old writer, the pool can't get a
+# connection. The setting ends the damage as soon as DNS is correct. Only a retry would save those four.
 
 # %%
 pool.close()
@@ -277,23 +279,16 @@ lab.predict("14.4", choice)
 START = "set timezone to 'Europe/Dublin'"
 clients.run_clients(WRITER, START, "without a proxy")
 clients.run_clients(PROXY, START, "through the proxy")
-lab.reveal("14.4")
 
 # %% [markdown]
-# When a client changes the state of its session, the proxy reserves a database connection for that client. This is
-# called **pinning** [7.42]. The proxy writes the reason to CloudWatch Logs:
-
-# %%
-logs = boto3.client("logs")
-events = logs.filter_log_events(logGroupName="/aws/rds/proxy/florist")["events"]
-print(events[-1]["message"])
-
-# %% [markdown]
-# ### 14.4 Stop the pinning
+# ### 14.4 Make the proxy share
 #
-# Make the 20 clients share at most 10 connections. Each client still needs Dublin's time zone.
+# The proxy saves nothing. Find out why: it writes a log to the group `/aws/rds/proxy/florist` in CloudWatch Logs, which
+# you can read with `boto3.client("logs").filter_log_events(logGroupName=...)`.
 #
-# You can change `START`, and the proxy's settings [7.43]:
+# Then make the 20 clients share at most 10 connections. Each client still needs Dublin's time zone.
+#
+# You can change the clients, the database, and the proxy's settings [7.43]:
 #
 # `rds.modify_db_proxy_target_group(DBProxyName="florist", TargetGroupName="default", ConnectionPoolConfig={...})`
 #
@@ -319,7 +314,9 @@ clients.run_clients(PROXY, START, "shared")
 lab.check("14.4")
 
 # %% [markdown]
-# A limit on the proxy's connections would only have made the pinned clients wait for each other.
+# When a client changes the state of its session, as `set` does, the proxy reserves a database connection for that
+# client. This is called **pinning** [7.42]. A limit on the proxy's connections would only have made the pinned clients
+# wait for each other.
 #
 # Other statements cause pinning, too: `create temp table`, `declare`, `listen`, `prepare`, `nextval`,
 # `pg_advisory_lock`, and any statement over 16 KB. `set local` doesn't, because it ends with its transaction [7.42].
@@ -349,8 +346,7 @@ lab.predict("14.5", choice)
 # ### 14.5 Keep the branches connected
 #
 # Each branch connects in the morning, runs one query, and then sits idle. Its program can't reconnect. Change
-# `connect_branch()` so that the connection survives a failover. A proxy can't move an open transaction to another
-# server [7.41], and by default, psycopg starts one with the first query.
+# `connect_branch()` so that the connection survives a failover.
 #
 # The cell after your answer tests five branches, along with five direct connections.
 
@@ -386,8 +382,8 @@ lab.check("14.5")
 
 # %% [markdown]
 # The proxy finds the new writer without DNS, so the problem from part 1 can't happen here. It only disconnects clients
-# that are in a transaction or a statement [7.41]. Clients must still be able to reconnect: by default, it
-# closes a connection after 30 idle minutes, and always after 24 hours [7.16].
+# that are in a transaction or a statement [7.41], and without `autocommit`, psycopg's first query starts a transaction.
+# Clients must still be able to reconnect: by default, the proxy closes a connection after 30 idle minutes, and always after 24 hours [7.16].
 #
 # A proxy costs $0.015 an hour for each vCPU behind it (us-east-1, 2026-07 price). For serverless instances, you pay per
 # ACU, with a minimum charge [8.10]. A proxy also keeps them from pausing [5.18].

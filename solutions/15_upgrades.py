@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "15"
 #     title: Upgrades
-#     minutes: 55
+#     minutes: 70
 #     objectives:
 #       - measure the downtime of an upgrade, and schedule it for a quiet hour
 #       - rehearse a major upgrade on a clone, and fix what blocks it or slows queries down
@@ -33,9 +33,9 @@
 # %% [markdown] tags=["instructor"]
 # | exercise | 15.1 | 15.2 | 15.3 | 15.4 | 15.5 | 15.6 |
 # |---|---|---|---|---|---|---|
-# | minutes | 10 | 10 | 8 | 14 | 11 | 7 |
+# | minutes | 12 | 12 | 10 | 18 | 14 | 7 |
 #
-# 15.6 is optional, and isn't part of the 55 minutes.
+# 15.6 is optional, and isn't part of the 70 minutes.
 #
 # The lab downloads two more versions of PostgreSQL during this lesson, so it needs a network connection the first time.
 
@@ -506,6 +506,13 @@ scanners.plot_downtime()
 # catch up [16.14]. The clients didn't need a new host name, either, but one that caches DNS answers would keep writing
 # to blue. Green also has its own resource ID and none of blue's IAM roles, so prepare IAM logins beforehand [16.33].
 #
+# As in the rehearsal, the upgrade has left an extension outdated. Now that production accepts schema changes, update it:
+
+# %%
+depot.query("alter extension citext update")
+print("Outdated extensions:", len(depot.query(OUTDATED)))
+
+# %% [markdown]
 # Could you roll back now? The blue cluster is still running, as `depot-old1`, and still costs money [16.15]. It's also
 # the only one that you can restore to a time before the deployment [16.34]. Scan one more parcel, and compare the two:
 

@@ -9,7 +9,7 @@
 #     objectives:
 #       - decide which reads can go to a reader, and which can't
 #       - route reads to readers in SQLAlchemy, without making decisions on stale data
-#       - find the session on a reader that keeps vacuum from removing dead rows
+#       - find out what keeps vacuum from removing dead rows
 #       - run a long report without blocking other clients
 #     when_late: Skip the optional sections. Nothing else depends on them.
 #   kernelspec:
@@ -329,18 +329,18 @@ lab.check("17.3")
 
 # %%
 auction.update_and_vacuum()
-auction.start_idle_transactions()  # two more programs connect to the cluster
+auction.open_saleroom()  # two more programs connect to the cluster
 auction.update_and_vacuum()
 
 # %% [markdown]
 # The second time, 5,000 rows are "dead but not yet removable". Every price change adds another 5,000, so the table
 # grows and queries slow down. No transaction is open on the writer.
 #
-# **Predict.** Who still needs those rows?
+# **Predict.** Does anything still need those rows?
 #
-# - **a** nobody; vacuum will remove them next time
-# - **b** a session on a reader
-# - **c** the storage layer, until the next backup
+# - **a** no, and the next vacuum will remove them
+# - **b** yes, until somebody steps in
+# - **c** yes, until the next backup
 
 # %% predict="17.4"
 choice = "?"
@@ -349,22 +349,16 @@ choice = "b"
 ### END SOLUTION
 lab.predict("17.4", choice)
 
-# %%
-print(hammer.query("select server_id, feedback_xmin from aurora_replica_status()"))
-lab.reveal("17.4")
-
 # %% [markdown]
-# Each reader reports the oldest transaction whose rows it still needs, as `feedback_xmin`. Vacuum keeps those rows, and
-# you can't turn that off [7.52]. The reader with the **lowest** number is holding vacuum back.
-#
 # ### 17.4 Unblock vacuum
 #
-# Two programs are `idle in transaction`. End only the one that needs old rows, with `pg_terminate_backend(pid)`. Only that
-# one has a `backend_xmin` in its instance's `pg_stat_activity`.
+# Find out what keeps vacuum from removing the rows, and end it. Everything else has to stay connected.
 #
-# Run SQL with `lab.query(host, "...")`. An instance's host name is
-# `hammer.instances()["hammer-..."]["Endpoint"]["Address"]`. Use the answer cell to look at the sessions first. When you've
-# ended one, run the cell below it, which vacuums again.
+# `select * from aurora_replica_status()` describes the instances. Each has its own `pg_stat_activity`, which lists its
+# sessions, and `pg_terminate_backend(pid)` ends one. Run SQL with `lab.query(host, "...")`. An instance's host name is
+# `hammer.instances()["hammer-..."]["Endpoint"]["Address"]`.
+#
+# You can use the answer cell to look around first. The cell below it vacuums again.
 
 # %% exercise="17.4"
 ### BEGIN SOLUTION
@@ -381,6 +375,9 @@ auction.update_and_vacuum()
 lab.check("17.4")
 
 # %% [markdown]
+# A session on a reader was `idle in transaction`, and could still see the old rows. Each reader reports the oldest
+# transaction whose rows it needs, as `feedback_xmin`. Vacuum keeps those rows, and you can't turn that off [7.52].
+#
 # If tables grow for no apparent reason, check the readers. On AWS, watch the `oldest_reader_feedback_xid_age` metric
 # [7.54]. Two settings limit the problem: `statement_timeout` ends long queries, and
 # `idle_in_transaction_session_timeout` ends idle transactions like this one. By default, Aurora allows those for 24

@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "20"
 #     title: Moving to Aurora
-#     minutes: 55
+#     minutes: 65
 #     objectives:
 #       - set up a cluster's network, and find out why a connection times out
 #       - restore a dump without a superuser, and give an application its own role
@@ -33,9 +33,9 @@
 # %% [markdown] tags=["instructor"]
 # | exercise | 20.1 | 20.2 | 20.3 | 20.4 | 20.5 | 20.6 | 20.7 | 20.8 |
 # |---|---|---|---|---|---|---|---|---|
-# | minutes | 7 | 6 | 7 | 6 | 13 | 10 | 5 | 6 |
+# | minutes | 8 | 10 | 8 | 7 | 14 | 11 | 6 | 6 |
 #
-# 20.8 is optional, and isn't part of the 55 minutes.
+# 20.8 is optional, and isn't part of the 65 minutes.
 #
 # On AWS, a promotion can't be undone, so have learners compare their step order in pairs before they run 20.6. After a
 # kernel restart, the first cell starts the shop again.
@@ -98,6 +98,8 @@ rds.create_db_subnet_group(
 )
 group = ec2.create_security_group(GroupName="shop-aurora", Description="DB", VpcId=vpc_id)
 ### END SOLUTION
+subnet_groups = rds.describe_db_subnet_groups()["DBSubnetGroups"]
+print("Subnet groups:", [item["DBSubnetGroupName"] for item in subnet_groups])
 
 # %% check="20.1"
 lab.check("20.1")
@@ -131,28 +133,25 @@ if not trial.instances():
     trial.add_instance()
 trial_host = trial.describe()["Endpoint"]
 
-try:
-    psycopg.connect(host=trial_host, connect_timeout=3).close()
-except psycopg.Error as error:
-    print("ERROR:", error)
-lab.reveal("20.2")
+
+def try_to_connect():
+    try:
+        psycopg.connect(host=trial_host, connect_timeout=3).close()
+        print("Connected.")
+    except psycopg.Error as error:
+        print("ERROR:", error)
+
+
+try_to_connect()
 
 # %% [markdown]
-# A security group drops every packet that no **inbound rule** allows, and a new group has no such rules [19.4]. The
-# server never sees the attempt, so it logs nothing. Here, the map shows that the connection is blocked. On AWS, you
-# have to read the rules yourself.
-
-# %%
-lab.map("shop-trial")
-
-# %% [markdown]
-# ### 20.2 Allow inbound connections
+# ### 20.2 Reach the cluster
 #
-# Let clients in the shop's VPC reach the database, and open nothing else. Add a rule to `group_id`:
+# The cluster is available, and the password is right, but the shop can't connect. Find out why. `trial.describe()` shows
+# the cluster's network, and `ec2` has a `describe_...` method for each part of it.
 #
-# `ec2.authorize_security_group_ingress(GroupId=..., IpProtocol="tcp", FromPort=..., ToPort=..., CidrIp=...)`
-#
-# `FromPort` and `ToPort` define the port range. `CidrIp` is the CIDR block that clients connect from.
+# Then let clients in the shop's VPC reach the database, and open nothing else. Once you know what to change, the second hint
+# names the call.
 
 # %% exercise="20.2"
 ### BEGIN SOLUTION
@@ -160,9 +159,17 @@ rule = ec2.authorize_security_group_ingress(
     GroupId=group_id, IpProtocol="tcp", FromPort=port, ToPort=port, CidrIp="10.20.0.0/16"
 )
 ### END SOLUTION
+try_to_connect()
 
 # %% check="20.2"
 lab.check("20.2")
+
+# %% [markdown]
+# A security group drops every packet that no **inbound rule** allows, and a new group has no such rules [19.4]. The
+# server never sees the attempt, so it logs nothing. After a timeout, read the rules first.
+
+# %%
+lab.map()
 
 # %% [markdown] tags=["instructor"]
 # **20.2.** A timeout points to the network. An error from the server, such as an authentication failure, proves that
@@ -343,7 +350,8 @@ for host in (trial_host, new_host, old_host):
     count = lab.query(host, "select count(*) from orders")[0][0]
     print(host.split(".")[0], "has", count, "orders")
 lags = new.wait_for_metric("RDSToAuroraPostgreSQLReplicaLag")
-print("The replica is behind by at most", max(lags), "seconds.")
+print("The replica's lag is", max(lags), "seconds.")
+print("The shop keeps selling, so a later count can be higher even without any lag.")
 
 try:
     lab.query(new_host, "insert into orders values (0, 1, 'test', 4.5)", retry=False)

@@ -9,16 +9,17 @@ FAILOVER_ADVICE = 'Run the cell that fails over, with `TargetDBInstanceIdentifie
 
 @exercise(
     "03.2",
-    "Fix the setting",
+    "Reopen the box office",
     hints=[
-        "Only the writer can sell a ticket, and any instance may be the writer after the next failover.",
-        "Which of the four kinds of endpoints always points to the writer?",
-        "Almost the whole answer: `host = ..._endpoint`, with the endpoint that follows the writer.",
+        "Compare `print(host)` with the host names of 03.1. Which instance does it lead to, and what is that "
+        "instance's role on the map?",
+        "Only the writer can sell a ticket. Which of the four kinds of endpoints always points to the writer?",
+        "Above `sell(3, host)`, write `host = ..._endpoint`, with the endpoint that follows the writer.",
     ],
     wrong={
         "not-sold": Wrong(
             "host = reader_endpoint\nsell(3, host)\n",
-            "Read what `sell(3, ...)` printed. It needs an endpoint that points to the writer.",
+            "Read what `sell(3, ...)` printed. Which instance did it reach?",
         ),
         "another-instance-name": Wrong(
             # The wait after the failover has connected to the cluster endpoint, which must not count as the learner's.
@@ -33,11 +34,11 @@ FAILOVER_ADVICE = 'Run the cell that fails over, with `TargetDBInstanceIdentifie
     prediction=Prediction(
         "abc",
         "b",
-        "An instance endpoint keeps its name and its instance, even when the instance changes roles [3.3].",
+        "An instance endpoint keeps its instance, even when that becomes a reader [3.3].",
         tempting='**a**. "The database\'s address" should point to the database, whichever instance that is today.',
         ask="Who would notice first that the name points to a reader?",
         question="A program's settings contain the instance endpoint of `tickets-1`, which is the writer. After a "
-        "failover, `tickets-2` is the writer. Where does the name in the settings point now?",
+        "failover, `tickets-2` is the writer. What happens to the program's next write?",
     ),
 )
 def check_failover(region: RegionView, _evidence: Evidence) -> Passed:

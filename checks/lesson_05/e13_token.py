@@ -17,8 +17,9 @@ _EXPECTED = "A table `visits` with a row."
     "Connect with a token",
     needs=("05.12",),
     hints=[
-        "A token is made for one database user. Which user does psql log in as?",
-        "psql reads its password from `PGPASSWORD`. The second command stores the token in a variable.",
+        "One gap is the user that the token is for, and the other is psql's password. Which user does psql log in as, "
+        "and where is the token?",
+        "The second command stores the token in the variable `TOKEN`. The shell needs a `$` to use its value.",
         'Use `--username postgres`. To get the value of the variable `TOKEN`, write `"$TOKEN"`.',
     ],
     wrong={

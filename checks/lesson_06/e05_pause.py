@@ -44,7 +44,9 @@ _RETRY_ADVICE = 'In your answer, put `app.wait_until_paused()` before `login_res
             _ALLOW_PAUSE + _WAIT + 'login_result = "password authentication failed"\n',
             'The cluster stays paused until a client connects. Add `login_result = try_login("wrong")`.',
         ),
-        "let-in": Wrong(_ALLOW_PAUSE + _WAIT + _RIGHT_LOGIN, f"That was the right password. {_RETRY_ADVICE}"),
+        "let-in": Wrong(
+            _ALLOW_PAUSE + _WAIT + _RIGHT_LOGIN, 'That was the right password. Pass `"wrong"` to `try_login`.'
+        ),
         "already-awake": Wrong(
             _ALLOW_PAUSE + _WAIT + _RIGHT_LOGIN + _WRONG_LOGIN,
             f"The wrong password has to be the first attempt after the pause. {_RETRY_ADVICE}",
@@ -102,12 +104,10 @@ def check_pause_and_resume(region: RegionView, evidence: Evidence) -> Passed:
         )
     reply = str(need(evidence, "login_result"))
     if "password authentication failed" not in reply:
-        raise Mistake(
-            "let-in" if reply in ("connected", "welcome") else "other-answer",
-            f"`login_result` is {reply[:200]!r}.",
-            "The error for a wrong password.",
-            _RETRY_ADVICE,
-        )
+        seen, expected = f"`login_result` is {reply[:200]!r}.", "The error for a wrong password."
+        if reply in ("connected", "welcome"):
+            raise Mistake("let-in", seen, expected)
+        raise Mistake("other-answer", seen, expected, 'Store what `try_login("wrong")` returns.')
     resume = _find_triggered_resume(reply, evidence, resumes)
     # Ignore snapshots of an earlier cluster with the same name.
     snapshot_times = [

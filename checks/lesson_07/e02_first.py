@@ -29,8 +29,7 @@ from .common import (
     wrong={
         "still-at-the-writer": Wrong(
             "app.set_connections(8)\n",
-            "The metric counts only connections to readers, and an open connection never moves. How can the app get "
-            "new ones?",
+            "Which connections does the policy's metric count? And when did the app open these?",
         ),
         "by-the-minimum": Wrong(
             register_code(4),

@@ -25,7 +25,7 @@ from .common import (
     wrong={
         "still-held": Wrong(
             policy_code(ScaleInCooldown=0),
-            "The setting that blocks scale-in still applies. Auto scaling never removes a reader below the minimum.",
+            "Compare today's settings with those that you made in the first exercise.",
         ),
         "other-maximum": Wrong(
             register_code(0, 2),
@@ -56,7 +56,7 @@ def check_scale_in(region: RegionView, _evidence: Evidence) -> Passed:
     if target["MinCapacity"] > len(MANUAL_READERS):
         raise Mistake(
             "still-held",
-            f"The minimum is {target['MinCapacity']}.",
+            "A setting still blocks scale-in.",
             "Auto scaling may remove the third reader.",
         )
     verify_unchanged_limit_and_target(region)

@@ -21,10 +21,12 @@ toll.wait_until_available()
 
 @exercise(
     "08.1",
-    "Change the promotion order",
+    "Replace the small writer",
     hints=[
-        "Tier 0 is promoted first, and tier 15 last. Which instance's tier has to change?",
-        "A new tier doesn't move the writer. It only counts at the next failover, so change it first.",
+        'Compare `toll.instances()["toll-3"]` with `toll.instances()["toll-2"]`, or the two on the map. What differs, '
+        "apart from the size and the AZ?",
+        "`PromotionTier` decides: tier 0 is promoted first, and tier 15 last. A new tier only counts at the next "
+        "failover, so change it first.",
         "Fill in the rest:\n"
         'rds.modify_db_instance(DBInstanceIdentifier="toll-3", PromotionTier=..., ApplyImmediately=True)\n'
         "toll.wait_until_available()\n"
@@ -35,8 +37,7 @@ toll.wait_until_available()
     wrong={
         "tier-unchanged": Wrong(
             _FAIL_OVER,
-            "`toll-3` is still in tier 0, so the next failover without a target would promote it again. Give it a "
-            "higher tier number.",
+            "A failover alone doesn't change that. Compare the instances' settings: which one made Aurora choose it?",
         ),
         "small-one-writes": Wrong(
             _set_tier_code("toll-3", 15),
@@ -57,7 +58,7 @@ toll.wait_until_available()
     prediction=Prediction(
         "abc",
         "b",
-        "The lowest tier number goes first. Size only decides within a tier [4.9].",
+        "Each instance has a promotion tier, and the lowest number goes first. Size only decides within a tier [4.9].",
         tempting="**a**. The largest instance seems the best choice.",
         ask="What would happen if your smallest reader had to handle all the writes?",
     ),
@@ -80,7 +81,9 @@ def check_promotion_tiers(region: RegionView, _evidence: Evidence) -> Passed:
         )
     if tiers.get(SMALL_READER) == 0 and all(tier > 0 for name, tier in tiers.items() if name != SMALL_READER):
         raise Mistake(
-            "tier-unchanged", f"The tiers are {tier_list}.", f"`{SMALL_READER}` has the highest tier number."
+            "tier-unchanged",
+            f"The writer is {writer}, and `{SMALL_READER}` is still Aurora's first choice.",
+            f"`{SMALL_READER}` is its last choice.",
         )
     if any(tiers.get(SMALL_READER, 0) <= tier for name, tier in tiers.items() if name != SMALL_READER):
         raise Mistake(

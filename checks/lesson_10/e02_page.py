@@ -31,10 +31,11 @@ def _page_code(*lines: str) -> str:
 
 @exercise(
     "10.2",
-    "Read your own writes",
+    "Show fans their seats",
     hints=[
-        "The application knows who has just bought a ticket, because `buy` was called for them.",
-        "Have `buy` add the fan to a set. Then `my_seats` can choose which host to query.",
+        'Print `seats_of("Brigid", IRELAND_READER)`. Is her seat there now? If so, why wasn\'t it when she reloaded?',
+        "A sale takes a moment to reach Ireland, so a buyer has to read from Oregon. Have `buy` add the fan to a set. "
+        "Then `my_seats` can choose the host.",
         "Almost the whole answer:\n"
         "buyers = set()\n"
         "... in `buy`, before the sale: buyers.add(fan)\n"
@@ -43,8 +44,7 @@ def _page_code(*lines: str) -> str:
     wrong={
         "no-ticket": Wrong(
             _page_code("time.sleep(0.2)", _READ_FROM_IRELAND),
-            "Right after a sale, only the primary is sure to have it. A short wait doesn't help, because you never "
-            "know how long the lag is. Send the reads of recent buyers to `GLOBAL`.",
+            "Where is a seat stored first, and where does the page look for it? A fixed wait is no solution.",
         ),
         "everybody-waits": Wrong(
             _page_code("time.sleep(1.2)", _READ_FROM_IRELAND),

@@ -7,43 +7,42 @@ from .common import CUSTOMER_KEY_CLUSTER, format_loan_range, loan_times
 
 INACCESSIBLE_STATUS = "inaccessible-encryption-credentials"
 
-_DISABLE_KEY = "kms.disable_key(KeyId=key)\n"
-_WAIT_UNTIL_INACCESSIBLE = 'moved.wait_for_status("inaccessible")\n'
-_ENABLE_KEY = "kms.enable_key(KeyId=key)\n"
-_START_CLUSTER = (
-    'rds.start_db_cluster(DBClusterIdentifier="library-own")\nmoved.wait_for_status("available")\n'
+_RESTORE_SNAPSHOT = """
+moved.delete()
+rds.restore_db_cluster_from_snapshot(
+    DBClusterIdentifier="library-own", SnapshotIdentifier="library-move", Engine="aurora-postgresql"
 )
+moved.add_instance()
+"""
+_ENABLE_KEY = "kms.enable_key(KeyId=key)\n"
 
 
 @exercise(
     "12.7",
-    "Disable the key, and recover",
+    "Bring the library back",
     needs=("12.6",),
     hints=[
-        "Two calls to KMS, and one to RDS. Look at the status after each one.",
-        'After `kms.disable_key`, wait with `moved.wait_for_status("inaccessible")`. To recover, enable the '
-        "key, and then start the cluster.",
+        'Start with `moved.describe()["Status"]`. The cluster\'s events say more: '
+        '`rds.describe_events(SourceType="db-cluster", SourceIdentifier="library-own")`.',
+        'Look at `kms.describe_key(KeyId=key)["KeyMetadata"]["KeyState"]`. Enable the key, and then start the cluster.',
         "Almost the whole answer:\n"
-        "kms.disable_key(KeyId=key)\n"
-        "... wait until it is inaccessible\n"
         "kms.enable_key(KeyId=key)\n"
         "rds.start_db_cluster(DBClusterIdentifier=...)\n"
         'moved.wait_for_status("available")',
     ],
     wrong={
         "never-lost": Wrong(
-            'rds.stop_db_cluster(DBClusterIdentifier="library-own")\nmoved.wait_for_status("stopped")\n'
-            + _START_CLUSTER,
-            "The cluster never noticed a disabled key. Disable the key, and wait until the cluster is "
-            "inaccessible before you enable it again.",
+            _RESTORE_SNAPSHOT,
+            "Bring back the cluster that was down: a restore loses whatever came after its backup. If it never was "
+            "down, run the cell above your answer. (If your notebook has you disable the key, wait until the cluster "
+            "is inaccessible.)",
         ),
         "key-still-off": Wrong(
-            _DISABLE_KEY + _WAIT_UNTIL_INACCESSIBLE,
-            "The key is still disabled, so nobody can read the volume. Right after the wait for "
-            "`inaccessible`, enable the key, and then start the cluster.",
+            'print(moved.describe()["Status"])\n',
+            "What does a cluster need in order to read its volume? Check that, and put it right.",
         ),
         "not-started": Wrong(
-            _DISABLE_KEY + _WAIT_UNTIL_INACCESSIBLE + _ENABLE_KEY,
+            _ENABLE_KEY,
             "The key is enabled, but an inaccessible cluster doesn't start on its own. Right after "
             "`kms.enable_key`, add `rds.start_db_cluster`. Only then wait until the cluster is available.",
         ),
@@ -56,7 +55,7 @@ _START_CLUSTER = (
         tempting="**b**. The key is back, so the cluster should be, too.",
         ask="Would you notice that a key is gone before the database does?",
         question="A cluster is encrypted with a customer managed key. Someone disables the key, and enables "
-        "it again later that day. Nobody touches the database. What state is the cluster in by then?",
+        "it again later that day. Nobody touches the database. What state is the cluster in afterward?",
     ),
 )
 def check_disabled_key_recovery(region: RegionView, _evidence: Evidence) -> Passed:
@@ -71,16 +70,13 @@ def check_disabled_key_recovery(region: RegionView, _evidence: Evidence) -> Pass
     status = cluster["Status"]
     if status.startswith(INACCESSIBLE_STATUS):
         state = region.key_state(str(cluster["KmsKeyId"]))
+        seen = f"`{CUSTOMER_KEY_CLUSTER}` has the status `{status}`."
         mistake_name = "not-started" if state == "Enabled" else "key-still-off"
-        raise Mistake(
-            mistake_name,
-            f"`{CUSTOMER_KEY_CLUSTER}` has the status `{status}`, and its key is {state}.",
-            "The cluster is available again.",
-        )
+        raise Mistake(mistake_name, seen, "The cluster is available again.")
     if not key_event_times:
         raise Mistake(
             "never-lost",
-            f"`{CUSTOMER_KEY_CLUSTER}` is {status}, and its event log doesn't mention a disabled key.",
+            f"`{CUSTOMER_KEY_CLUSTER}` is {status}, and its event log shows no such outage.",
             "A cluster that was inaccessible, and is available again.",
         )
     require_writer(cluster)

@@ -17,11 +17,14 @@ _SET_TIME_ZONE = "\"set timezone to 'Europe/Dublin'\""
 
 @exercise(
     "14.4",
-    "Stop the pinning",
+    "Make the proxy share",
     needs=(),
     hints=[
-        "The log shows the statement. Can the proxy run it instead, once per database connection?",
-        "Pass the statement as the `InitQuery`. Then `START` can be empty.",
+        "Read the last line of the proxy's log:\n"
+        'events = boto3.client("logs").filter_log_events(logGroupName="/aws/rds/proxy/florist")["events"]\n'
+        'print(events[-1]["message"])',
+        "A client that runs `set` keeps its database connection to itself. Let the proxy run the statement as its "
+        "`InitQuery`. Then `START` can be empty.",
         "Fill in the blank:\n"
         "rds.modify_db_proxy_target_group(\n"
         '    DBProxyName="florist", TargetGroupName="default",\n'
@@ -31,8 +34,7 @@ _SET_TIME_ZONE = "\"set timezone to 'Europe/Dublin'\""
     wrong={
         "not-shared": Wrong(
             f'START = {_SET_TIME_ZONE}\nclients.run_clients(PROXY, START, "shared")\n',
-            "A `set` in `START` pins its client, whatever the proxy's settings are. Let the proxy set the "
-            "time zone, and make `START` empty.",
+            "The proxy still reserves a connection for each client. Its log says why.",
         ),
         "no-visit": Wrong(
             f"""
@@ -40,7 +42,7 @@ limit = {{"MaxConnectionsPercent": 1, "ConnectionBorrowTimeout": 1}}
 rds.modify_db_proxy_target_group(DBProxyName="florist", TargetGroupName="default", ConnectionPoolConfig=limit)
 clients.run_clients(PROXY, {_SET_TIME_ZONE}, "shared")
 """,
-            "The answer cell prints the clients' errors. If they timed out, pinned clients held all of the proxy's "
+            "The answer cell prints the clients' errors. If they timed out, other clients held all of the proxy's "
             "connections: a limit doesn't make them share. If it's an SQL error, look for a typo.",
         ),
         "no-zone": Wrong(

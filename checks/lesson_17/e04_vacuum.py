@@ -21,9 +21,10 @@ lab.query(host, "select pg_terminate_backend(pid) from pg_stat_activity where {w
     "17.4",
     "Unblock vacuum",
     hints=[
-        "The lowest `feedback_xmin` belongs to the reader that needs the oldest rows.",
-        "On that reader: `select pid, application_name, state, backend_xmin from pg_stat_activity`. A session without "
-        "a `backend_xmin` doesn't need old rows.",
+        "All instances share the rows. In `select server_id, feedback_xmin from aurora_replica_status()`, the lowest "
+        "number belongs to the instance that needs the oldest ones.",
+        "On that instance: `select pid, application_name, state, backend_xmin from pg_stat_activity`. A session "
+        "without a `backend_xmin` doesn't need old rows.",
         "Fill in the blank:\n"
         'host = hammer.instances()["hammer-3"]["Endpoint"]["Address"]\n'
         'lab.query(host, "select pg_terminate_backend(pid) from pg_stat_activity where application_name = ...")',
@@ -31,8 +32,8 @@ lab.query(host, "select pg_terminate_backend(pid) from pg_stat_activity where {w
     wrong={
         "still-there": Wrong(
             'hammer.query("vacuum freeze lots")\n',
-            "No kind of vacuum can remove rows that a session still needs. Which reader has the lowest "
-            "`feedback_xmin`? Its sessions show up only in its own `pg_stat_activity`.",
+            "No kind of vacuum can remove rows that are still needed. The writer doesn't need them. Who else reads "
+            "this table?",
         ),
         "harmed": Wrong(
             _terminate_sessions_code("state = 'idle in transaction'"),
@@ -53,11 +54,11 @@ lab.query(host, "select pg_terminate_backend(pid) from pg_stat_activity where {w
     prediction=Prediction(
         "abc",
         "b",
-        "All instances share the volume, so vacuum has to keep every row that a session on a reader can still see.",
+        "All instances share the volume, so vacuum has to keep every row that an open transaction on a reader can see.",
         tempting="**a**. Nothing on the writer needs the rows, but vacuum has just tried and failed.",
         ask="Who could be reading from your replicas for hours without your knowing?",
         question='`vacuum` says that 5,000 rows are "dead but not yet removable". No transaction is open '
-        "on the writer. Who still needs those rows?",
+        "on the writer. Does anything still need those rows?",
     ),
 )
 def check_vacuum_unblocked(region: RegionView, _evidence: Evidence) -> Passed:
@@ -69,8 +70,8 @@ def check_vacuum_unblocked(region: RegionView, _evidence: Evidence) -> Passed:
     if any(holds_xmin.values()):
         raise Mistake(
             "still-there",
-            "A session on one of the readers still needs the old rows.",
-            "No session needs them anymore.",
+            "The old rows are still needed.",
+            "Nothing needs them anymore.",
         )
     # A later part of the lesson adds a column while a report runs, which also ends the guide's session. So don't
     # blame the learner once a report has run.

@@ -21,11 +21,14 @@ def _rule(explanation: str, port: str = "port", source: str = VPC_RANGE, from_po
 
 @exercise(
     "20.2",
-    "Allow inbound connections",
+    "Reach the cluster",
     hints=[
-        "A rule says which protocol, which ports and which clients are allowed. Which port does PostgreSQL use?",
-        "For a single port, `FromPort` and `ToPort` are the same. The first cell stored it in `port`.",
-        'The VPC\'s CIDR block is `CidrIp="10.20.0.0/16"`.',
+        "A timeout means that nothing answered. What stands between a client and the server? Look at `IpPermissions` "
+        "in `ec2.describe_security_groups(GroupIds=[group_id])`.",
+        "The security group needs an inbound rule, with a port range and the CIDR block that clients connect from:\n"
+        "ec2.authorize_security_group_ingress(\n"
+        '    GroupId=group_id, IpProtocol="tcp", FromPort=..., ToPort=..., CidrIp=...)',
+        'Set both `FromPort` and `ToPort` to `port`. The VPC\'s CIDR block is `CidrIp="10.20.0.0/16"`.',
     ],
     wrong={
         "other-port": _rule(
@@ -68,7 +71,10 @@ def check_rule(region: RegionView, _evidence: Evidence) -> Passed:
     expected = "Only the database's port is open, and only to the shop's VPC."
     if not rules:
         raise Mistake(
-            "no-rule", f"`{NEW_GROUPS}` has no inbound rule.", expected, "Add one, as the task describes."
+            "no-rule",
+            f"The shop still can't reach `{TRIAL_CLUSTER}`.",
+            expected,
+            "Go through the parts of the cluster's network. Which of them could drop a packet?",
         )
     seen = f"`{NEW_GROUPS}` allows {'; '.join(map(_describe, rules))}."
     on_port = [rule for rule in rules if _covers(rule, port)]

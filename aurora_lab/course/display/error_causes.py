@@ -33,7 +33,9 @@ SPACE_AFTER_BACKSLASH_ADVICE = (
     "There is a space after a `\\`, so the line doesn't continue. Delete that space."
 )
 OPTION_AS_COMMAND = re.compile(r"^[ \t]*(--?[a-z][\w-]*)[ \t]", re.MULTILINE)
-LOGIN_OPTION = r"(?<!\S)(?:-[hUd]|--host|--master-username|--master-user-password)[ =]+"
+LOGIN_OPTION = (
+    r"(?<!\S)(?:(?:-[hUd]|--host(?:name)?|--port|--master-username|--master-user-password)[ =]+|PG[A-Z]+=)"
+)
 WORD_AS_LOGIN = re.compile(rf"""{LOGIN_OPTION}["']?([A-Z][A-Z_]+)["']?(?!\S)""")
 SINGLE_QUOTED_VARIABLE = re.compile(rf"{LOGIN_OPTION}'(\$[A-Z][A-Z_]+)'")
 SPACED_SETTING = re.compile(r"""(?i:options) ?= ?f?["']-c +([\w.]+)(?: +=|= +\w)""")

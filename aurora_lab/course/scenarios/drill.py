@@ -57,12 +57,12 @@ class DrillScenario(Scenario):
         self, program: str, database: str, incidents: Sequence[str], seeds: Sequence[int]
     ) -> RandomCuts | None:
         # Imported late, because the drill takes as long to import as the rest of the lab.
-        from aurora_lab.course.scenarios.drill_runner import (  # noqa: PLC0415
+        from aurora_lab.course.scenarios.drill_runner import (
             ALLOWED_INCIDENTS,
             NotebookCluster,
             run_cell_drill,
         )
-        from aurora_lab.testing.cluster import Login  # noqa: PLC0415
+        from aurora_lab.testing.cluster import Login
 
         if not (incidents or seeds) or not ALLOWED_INCIDENTS.keys() >= set(incidents):
             print_line(

@@ -53,7 +53,7 @@ class StorageScenario(Scenario):
 
     def probe(self) -> None:
         """Try a commit and a query, and show the results below a picture of the storage nodes."""
-        from IPython.display import display  # noqa: PLC0415 - slow import
+        from IPython.display import display
 
         cluster = self.cluster.describe()
         if writer := self._wait_for_writer():

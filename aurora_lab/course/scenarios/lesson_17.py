@@ -230,6 +230,10 @@ class AuctionScenario(Scenario):
         )
         return too_low
 
+    def open_saleroom(self) -> None:
+        """Start the saleroom's two programs."""
+        self.start_idle_transactions()  # The lesson calls this method, because that name is the answer.
+
     def start_idle_transactions(self) -> None:
         """Start two programs that read the lots on the last instance, and leave their transactions open."""
         for session in _screen_sessions.pop(self.cluster.name, []):

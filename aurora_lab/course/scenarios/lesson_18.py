@@ -197,7 +197,7 @@ class SchoolScenario(Scenario):
 
     def _connect_mysql(self, host: str = "") -> Any:
         """Connect as the master user with `$MYSQL_PWD`. The default host is the writer's instance endpoint."""
-        import pymysql  # noqa: PLC0415 - slow to import, and only MySQL lessons need it
+        import pymysql
 
         cluster = self.cluster.describe()
         return pymysql.connect(

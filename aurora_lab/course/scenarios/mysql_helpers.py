@@ -34,7 +34,7 @@ class MySqlHelpers:
 
         With `needed`, a failure prints its cause.
         """
-        import pymysql  # noqa: PLC0415 - slow to import, and only MySQL lessons need it
+        import pymysql
 
         shorten_tracebacks(pymysql.Error)
         info = self._home.info()

@@ -165,7 +165,7 @@ class LiveMapManager:
         """Create the widget and start updating it. Return None if widgets can't be shown."""
         if not can_show_widgets():
             return None
-        from aurora_lab.course.views.map_widget import MapWidget  # noqa: PLC0415 - slow to import
+        from aurora_lab.course.views.map_widget import MapWidget
 
         frames = FrameSequence(state, cluster, rendered)
         widget = MapWidget(shown=frames.last.to_widget_state(), failover=player_state(rendered.failover))

@@ -133,7 +133,7 @@ def _hide_details(database: Document, has_log_positions: bool) -> None:
         if len(tiers) == 1:
             item["tier"] = None
         if item.get("is_blocked") and database["owner"] == NETWORK_LESSON:
-            item["problem"] = f"A security group blocks connections to {item['id']}."
+            item["problem"] = f"Connections to {item['id']} time out."  # Learners have to find the cause.
     # Nobody can tell the state of a volume in a Region that is down.
     if database.get("is_region_down"):
         database["volume"] = None

@@ -20,7 +20,7 @@ LABEL_BOX = {"boxstyle": "round,pad=0.25", "facecolor": "white", "edgecolor": "n
 
 def subplots(rows: int = 1, columns: int = 1, *, height: float = 3.2, **options: Any) -> tuple[Any, Any]:
     """Return a figure and its axes. `height` is the figure's, in inches. `options` go to `pyplot.subplots`."""
-    from matplotlib import pyplot  # noqa: PLC0415 - importing it takes over a second
+    from matplotlib import pyplot
 
     figure, axes = pyplot.subplots(
         rows, columns, **{"figsize": (WIDTH_INCHES, height), "layout": "constrained", **options}
@@ -74,7 +74,7 @@ def mark_span(axes: Any, start: Any, end: Any, text: str) -> None:
 
 def show(figure: Any) -> None:
     """Display the figure. Labeled series get a legend below it, where it hides no data, unless there is one."""
-    from matplotlib import pyplot  # noqa: PLC0415 - slow import
+    from matplotlib import pyplot
 
     handles_by_label: dict[str, Any] = {}
     for axes in figure.axes:

@@ -26,7 +26,7 @@ def register_plot_formatter(shell: Any) -> None:
 
 def figure_mime_bundle(figure: Any) -> MimeBundle:
     """Return the figure as an HTML image by MIME type, or {} for an empty figure."""
-    from IPython.core.pylabtools import print_figure  # noqa: PLC0415 - IPython is present wherever a figure is shown
+    from IPython.core.pylabtools import print_figure  # IPython is present wherever a figure is shown
 
     png = print_figure(figure, "png", dpi=PIXEL_RATIO * figure.dpi)  # type: ignore[no-untyped-call]
     if png is None:

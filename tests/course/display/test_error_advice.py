@@ -141,6 +141,7 @@ def test_equals_sign_that_is_no_assignment_gets_no_advice(script):
         ("aws rds describe-db-clusters\n  --output text", "End the line above it with `\\`"),
         ('psql -h WRITER -c "select 1"', 'Write `"$WRITER"`'),
         ('HOST=$READER\npsql -h "HOST"', 'Write `"$HOST"`'),
+        ("TOKEN=$(date) &&\nPGPASSWORD=TOKEN psql", 'Write `"$TOKEN"`'),
         ("psql -h '$WRITER'", "In single quotes"),
         ('psql -c "select aurora_db_instance_identifier"', "`aurora_db_instance_identifier()`"),
         ("PGOPTIONS='-c work_mem = 4MB' psql", "`-c work_mem=...`"),

@@ -61,6 +61,7 @@ def test_blocked_instance_is_marked_without_the_exercises_answer(tmp_path, state
     rendered = draw(tmp_path, "20")
     assert "✗ blocked" in rendered.svg
     assert ("5432" in rendered.svg + rendered.text) is has_rule
+    assert "security group" not in rendered.svg + rendered.text
 
 
 def test_lessons_databases_come_first_and_the_side_map_omits_other_lessons(tmp_path, states) -> None:
