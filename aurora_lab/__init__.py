@@ -48,10 +48,10 @@ def __getattr__(name: str) -> Lab:
         if message:
             raise WrongSystemError(message)
         if __file__.endswith("/aurora_lab_region/aurora_lab/__init__.py"):  # see docker/region/hatch_build.py
-            from aurora_lab.course.lab_without_course import connect_without_course  # noqa: PLC0415
+            from aurora_lab.course.lab_without_course import connect_without_course
 
             return connect_without_course()  # type: ignore[return-value]
-        from aurora_lab.course.lab import connect  # noqa: PLC0415 - the package must stay light
+        from aurora_lab.course.lab import connect
 
         return connect()
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -1,4 +1,7 @@
-"""Loads the plugins and the shared fixtures of `support/`, after installing what they need."""
+"""Loads the plugins and the shared fixtures of `support/`, after installing what they need.
+
+uv's `default-groups` would give every learner those packages, too. See `support/dev_group.py`.
+"""
 
 from __future__ import annotations
 

@@ -55,7 +55,7 @@ def get_home(region: str | None = None) -> Home:
 
 
 def make_console(stderr: bool = False) -> Console:
-    from aurora_lab.cli.sanitize import SanitizingConsole  # noqa: PLC0415 - `env` and `psql` don't need rich
+    from aurora_lab.cli.sanitize import SanitizingConsole
 
     # Don't limit output for a file or a pipe to the screen's width.
     is_terminal = (sys.stderr if stderr else sys.stdout).isatty()
@@ -106,7 +106,7 @@ def _start_with_spinner(start: Callable[[client.ProgressCallback], RegionInfo]) 
     """Start a region, and show its progress if standard error is a terminal."""
     if not sys.stderr.isatty():
         return start(lambda _step: None)
-    from rich.markup import escape  # noqa: PLC0415 - slow, and only needed in a terminal
+    from rich.markup import escape
 
     with (
         make_console(stderr=True).status("Starting the region …") as spinner,

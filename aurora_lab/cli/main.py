@@ -116,8 +116,8 @@ class AuroraLabGroup(click.Group):
 
 def _format_error(error: Exception) -> str:
     """Return the message for any exception. Log the traceback of an unexpected one."""
-    from aurora_lab.cli.context import USER_FACING_ERRORS  # noqa: PLC0415 - only needed after an error
-    from aurora_lab.course.places import CourseError  # noqa: PLC0415
+    from aurora_lab.cli.context import USER_FACING_ERRORS
+    from aurora_lab.course.places import CourseError
 
     if small_install.is_small_install() and isinstance(error, (CourseError, ModuleNotFoundError)):
         return small_install.course_missing_message()
@@ -134,7 +134,7 @@ def _format_error(error: Exception) -> str:
 
 
 def _exit_with_error(prog_name: str, message: str, code: int = 1) -> NoReturn:
-    from aurora_lab.cli.sanitize import escape_controls  # noqa: PLC0415 - only needed after an error
+    from aurora_lab.cli.sanitize import escape_controls
 
     click.echo(
         f"aurora-lab: {escape_controls(invocation.replace_program_name(message, prog_name))}", err=True
@@ -147,7 +147,7 @@ def _show_version(ctx: click.Context, _parameter: click.Parameter, is_requested:
     `click.version_option` would need it on every run.
     """
     if is_requested and not ctx.resilient_parsing:
-        from aurora_lab.emulator.controlplane.release import release_version  # noqa: PLC0415 - slow import
+        from aurora_lab.emulator.controlplane.release import release_version
 
         click.echo(f"aurora-lab, version {release_version()}")
         ctx.exit()

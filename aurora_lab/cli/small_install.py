@@ -40,7 +40,7 @@ def is_small_install() -> bool:
 
 def course_missing_message() -> str:
     """Return the error message for a feature that needs the full install."""
-    from importlib.metadata import distribution  # noqa: PLC0415 - slow import
+    from importlib.metadata import distribution
 
     origin = json.loads(distribution(DISTRIBUTION_NAME).read_text("direct_url.json") or "{}")
     return (

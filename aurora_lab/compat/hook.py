@@ -161,7 +161,7 @@ class _PatchingLoader:
 
 
 def _find_moved(name: str, _path: _SearchPath) -> ModuleSpec | None:
-    from importlib.util import find_spec  # noqa: PLC0415 - most processes use no old path
+    from importlib.util import find_spec
 
     path = current_path(name)
     if path == "":
@@ -179,7 +179,7 @@ def _find_moved(name: str, _path: _SearchPath) -> ModuleSpec | None:
 
 def _register_submodules(old_package: str, target: ModuleSpec) -> None:
     """Let the hook find the modules that kept their names in a moved package, or have left it since."""
-    from pathlib import Path  # noqa: PLC0415 - speeds up startup
+    from pathlib import Path
 
     names = [
         file.stem for folder in target.submodule_search_locations or () for file in Path(folder).glob("*")

@@ -251,7 +251,7 @@ class Lab(LabHelpers, MySqlHelpers):
             )
         return Card(
             Status.INFO,
-            f"You chose {choice}. You'll see the answer after the experiment.",
+            f"You chose {choice}. You'll see the answer further down.",
         )
 
     @_card_instead_of_error
@@ -341,9 +341,9 @@ class Lab(LabHelpers, MySqlHelpers):
     def bill(self, cluster: str, since: datetime | None = None) -> ClusterBill | Card:
         """Price a cluster's usage since its creation, or since `since`, at AWS's prices. Like `aurora-lab bill`."""
         # Imported here, so that the kernel starts faster.
-        from aurora_lab.course.views.cluster_bill import compute_cluster_bill  # noqa: PLC0415
-        from aurora_lab.emulator.client.metering import UnknownClusterError  # noqa: PLC0415
-        from aurora_lab.models.price_book import PriceBookError, price_book  # noqa: PLC0415
+        from aurora_lab.course.views.cluster_bill import compute_cluster_bill
+        from aurora_lab.emulator.client.metering import UnknownClusterError
+        from aurora_lab.models.price_book import PriceBookError, price_book
 
         try:
             return compute_cluster_bill(self._home, cluster, price_book(), since=since)
@@ -400,7 +400,7 @@ class Lab(LabHelpers, MySqlHelpers):
             raise CourseError(
                 f"`lab.set_up` only works in a notebook. In a terminal, run `aurora-lab {exercise}`."
             )
-        from aurora_lab.course.checkpoints.exercise_setup import set_up_exercise  # noqa: PLC0415 - imports boto3
+        from aurora_lab.course.checkpoints.exercise_setup import set_up_exercise
 
         card = set_up_exercise(find_places(), exercise, shell.user_ns, delete_clusters)
         if card.status is Status.PASS:
@@ -428,7 +428,7 @@ class Lab(LabHelpers, MySqlHelpers):
 
         Use it for what you made for that lesson outside its cells, or with an earlier release of the lab.
         """
-        from aurora_lab.course.kernel.lesson_names import hand_over  # noqa: PLC0415 - rarely needed
+        from aurora_lab.course.kernel.lesson_names import hand_over
 
         return hand_over(self._home, find_places(), lesson, names)
 
@@ -801,7 +801,7 @@ def connect() -> Lab:
     lab = Lab(home, _notebook_variables, checker)
     shell = ipython_shell()
     if shell is not None:
-        from aurora_lab.course.kernel.ipython_setup import configure_ipython  # noqa: PLC0415 - needs IPython
+        from aurora_lab.course.kernel.ipython_setup import configure_ipython  # needs IPython
 
         configure_ipython(shell)
         shell.register_magic_function(lab.real_aws.run_cell, magic_kind="cell", magic_name="real_aws")

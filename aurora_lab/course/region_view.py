@@ -338,7 +338,7 @@ class RegionView:
 
     def can_log_in_to_mysql(self, host: str, login: Login) -> bool:
         """Return whether an Aurora MySQL endpoint accepts the login. Raise SqlError for any other failure."""
-        import pymysql  # noqa: PLC0415 - slow to import, and only MySQL lessons need it
+        import pymysql
 
         address, port = self._call_lab_api("names")["doors"][host]
         try:

@@ -95,7 +95,7 @@ def load_cli() -> LoadedCli:
     finders = list(sys.meta_path)
     environment = dict(os.environ)
     try:
-        from awscli import clidriver  # type: ignore[import-untyped] # noqa: PLC0415 - slow import
+        from awscli import clidriver  # type: ignore[import-untyped]
 
         with tempfile.NamedTemporaryFile("w", buffering=1) as config:
             config.write(LAB_CONFIG)

@@ -97,10 +97,10 @@ def preload_modules(extra_modules: Sequence[str] = ()) -> None:
     """
     gc.disable()  # nearly all objects created from here on are permanent
     modules = [importlib.import_module(name) for name in (*PRELOADED_MODULES, *extra_modules)]
-    from aurora_lab.emulator.controlplane import release  # noqa: PLC0415 - only in the fork server
-    from aurora_lab.emulator.controlplane.api.codec.select import select_codec  # noqa: PLC0415
-    from aurora_lab.emulator.controlplane.api.models import paginator_configs  # noqa: PLC0415
-    from aurora_lab.emulator.runtime.binaries import find_binaries  # noqa: PLC0415
+    from aurora_lab.emulator.controlplane import release  # only in the fork server
+    from aurora_lab.emulator.controlplane.api.codec.select import select_codec
+    from aurora_lab.emulator.controlplane.api.models import paginator_configs
+    from aurora_lab.emulator.runtime.binaries import find_binaries
 
     select_codec("rds")
     paginator_configs("rds")
@@ -204,7 +204,7 @@ def _run_kernel(request: Request, connection: socket.socket) -> int:
 
 
 def _run_region(request: Request, server_pid: int) -> int:
-    from aurora_lab.emulator.controlplane import daemon  # noqa: PLC0415 - only in the fork server
+    from aurora_lab.emulator.controlplane import daemon  # only in the fork server
 
     _set_process_name("aurora-region")
     _replace_environment(request["environment"])

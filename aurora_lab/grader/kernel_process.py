@@ -14,10 +14,10 @@ OUTPUT_STREAM_CLASS = "aurora_lab.grader.paced_output.BackpressureStream"
 
 def preload() -> None:
     """Load what the kernel and the AWS CLI server need for their first API call. The fork server calls this."""
-    import boto3  # type: ignore[import-untyped] # noqa: PLC0415 - a kernel that isn't forked imports these on first use
-    import botocore.session  # noqa: PLC0415
+    import boto3  # type: ignore[import-untyped]
+    import botocore.session
 
-    from aurora_lab.course import region_view  # noqa: PLC0415
+    from aurora_lab.course import region_view
 
     aws_server.load_cli()
     aws_server.warm_up_session(region_view.botocore_session())
@@ -39,7 +39,7 @@ def main(arguments: list[str]) -> None:
     # that the learner's cells can import those files.
     site_package_indexes = [index for index, path in enumerate(sys.path) if path.endswith("-packages")]
     sys.path.insert(site_package_indexes[0] if site_package_indexes else 0, "")
-    from ipykernel import kernelapp  # noqa: PLC0415 - the AWS CLI server doesn't need it
+    from ipykernel import kernelapp
 
     application: Any = kernelapp.IPKernelApp.instance()
     application.initialize(

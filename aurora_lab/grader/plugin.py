@@ -116,16 +116,16 @@ def pytest_configure(config: pytest.Config) -> None:
 def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> pytest.Collector | None:
     if parent.config.option.grade and file_path.suffix == ".ipynb":
         # Every pytest run in this environment loads the plugin, so import these only when they are needed.
-        from aurora_lab.course.formats.cell_matching import is_shift_notebook  # noqa: PLC0415
-        from aurora_lab.grader.notebook import SubmissionCollector  # noqa: PLC0415
+        from aurora_lab.course.formats.cell_matching import is_shift_notebook
+        from aurora_lab.grader.notebook import SubmissionCollector
 
         collector_class = SubmissionCollector
         if is_shift_notebook(file_path):
-            from aurora_lab.grader.shift import ShiftCollector  # noqa: PLC0415
+            from aurora_lab.grader.shift import ShiftCollector
 
             collector_class = ShiftCollector
         elif parent.config.option.prove:
-            from aurora_lab.grader.proof import ProofCollector  # noqa: PLC0415
+            from aurora_lab.grader.proof import ProofCollector
 
             collector_class = ProofCollector
         collector: pytest.Collector = collector_class.from_parent(parent, path=file_path)
@@ -144,7 +144,7 @@ class _NbvalLessonPlugin:
         collectors = yield
         if file_path.suffix != ".ipynb" or not _is_lesson(file_path):
             return collectors
-        from aurora_lab.grader.nbval_lesson import NbvalLessonCollector  # noqa: PLC0415 - speeds up startup
+        from aurora_lab.grader.nbval_lesson import NbvalLessonCollector
 
         (nbval_class,) = NbvalLessonCollector.__bases__
         parent.config.stash[HAS_NBVAL_LESSONS_KEY] = True
@@ -189,7 +189,7 @@ def _uses_nbval(config: pytest.Config) -> bool:
 
 
 def _is_lesson(path: Path) -> bool:
-    from aurora_lab.course.kernel.kernel_guard import is_lesson_notebook  # noqa: PLC0415 - speeds up startup
+    from aurora_lab.course.kernel.kernel_guard import is_lesson_notebook
 
     return path.suffix == ".ipynb" and is_lesson_notebook(path)
 

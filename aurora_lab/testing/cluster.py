@@ -291,7 +291,7 @@ class MySqlCluster(ProgramCluster):
 
     def connect(self, host: str = "", **options: Any) -> Any:
         """Connect with PyMySQL to the endpoint's address, verifying TLS. May raise pymysql.Error or OSError."""
-        import pymysql  # noqa: PLC0415 - only needed for MySQL
+        import pymysql
 
         if (address := endpoint_socket_addresses(self.home).get(host or self.endpoint)) is None:
             raise OSError(f"{host} doesn't resolve to an address yet")

@@ -72,8 +72,8 @@ def aws_client(home: Home, service: str = "rds", region: str = "") -> Any:
 
 @lru_cache(maxsize=16)
 def _cached_client(service: str, region: str, url: str) -> Any:
-    import boto3  # type: ignore[import-untyped]  # noqa: PLC0415 - slow import
-    from botocore.config import Config  # noqa: PLC0415
+    import boto3  # type: ignore[import-untyped]
+    from botocore.config import Config
 
     return boto3.client(
         service,

@@ -104,7 +104,7 @@ def bench_command(
             )
         if large:
             raise click.UsageError("--large is for the lab. For `bench grade`, raise --count.")
-        from aurora_lab.cli.bench.grade import run_grading_benchmark  # noqa: PLC0415 - imports the whole grader
+        from aurora_lab.cli.bench.grade import run_grading_benchmark
 
         sys.exit(run_grading_benchmark(count, as_json, sandbox))
 

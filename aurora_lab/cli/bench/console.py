@@ -80,7 +80,7 @@ def _measure_change(rds: Any, url: str, baseline: float) -> ResultRow:
     chromium = next(filter(None, map(shutil.which, CHROMIUM_NAMES)), None)
     if chromium is None or find_spec("playwright") is None:
         return ResultRow(f"{label}: needs Chromium, and Playwright from the dependency group dev", None)
-    from playwright.sync_api import sync_playwright  # noqa: PLC0415 - only contributors have it
+    from playwright.sync_api import sync_playwright  # only contributors have it
 
     durations = []
     with sync_playwright() as playwright:

@@ -39,12 +39,12 @@ def checkpoint_command(
 
     To start a lesson over, use `aurora-lab reset LESSON`.
     """
-    from aurora_lab.course.checkpoints import checkpoint  # noqa: PLC0415 - boto3 is slow to import
-    from aurora_lab.course.checkpoints.handed_out import find_replay  # noqa: PLC0415
-    from aurora_lab.course.exercises import load_lesson  # noqa: PLC0415
-    from aurora_lab.course.formats.editions import select_edition_of_file  # noqa: PLC0415
-    from aurora_lab.course.kernel.kernel_runner import KernelRunner  # noqa: PLC0415
-    from aurora_lab.course.kernel.request_author import lesson_environment  # noqa: PLC0415
+    from aurora_lab.course.checkpoints import checkpoint
+    from aurora_lab.course.checkpoints.handed_out import find_replay
+    from aurora_lab.course.exercises import load_lesson
+    from aurora_lab.course.formats.editions import select_edition_of_file
+    from aurora_lab.course.kernel.kernel_runner import KernelRunner
+    from aurora_lab.course.kernel.request_author import lesson_environment
 
     paths = find_places()
     exercise = lesson if re.fullmatch(r"\d\d?\.\d+", lesson) else ""
@@ -92,9 +92,9 @@ def _fill_in_answers(
 
     An unreadable notebook is first replaced with the original.
     """
-    from aurora_lab.course.checkpoints import checkpoint  # noqa: PLC0415 - slow import
-    from aurora_lab.course.formats import notebooks  # noqa: PLC0415 - slow import
-    from aurora_lab.course.formats.editions import read_edition  # noqa: PLC0415
+    from aurora_lab.course.checkpoints import checkpoint
+    from aurora_lab.course.formats import notebooks
+    from aurora_lab.course.formats.editions import read_edition
 
     path = workspace.folder / lesson.path.name
     now = datetime.now().astimezone()

@@ -85,9 +85,9 @@ class ConsoleHandler(JupyterHandler):
     head = post = get
 
     def _call_console(self, path: str) -> tuple[int, list[tuple[str, str]], bytes]:
-        from werkzeug.test import run_wsgi_app  # noqa: PLC0415 - slow to import
+        from werkzeug.test import run_wsgi_app
 
-        from aurora_lab.cli.learning.console_app import create_jupyter_console  # noqa: PLC0415
+        from aurora_lab.cli.learning.console_app import create_jupyter_console
 
         with self._app_lock:
             if ConsoleHandler._app is None:
@@ -125,7 +125,7 @@ class ConsoleCallsHandler(APIHandler):
 
 
 def _insert_and_record(request: dict[str, str]) -> dict[str, str]:
-    from aurora_lab.course.kernel.console_calls import record_calls  # noqa: PLC0415 - slow to import
+    from aurora_lab.course.kernel.console_calls import record_calls
 
     try:
         insertion = insert_calls(request["source"], request["title"], request, request["language"])

@@ -62,7 +62,7 @@ def find_next_exercises(home: Home) -> dict[str, str]:
 
 def describe_cells(content: Any) -> dict[str, Any]:
     """Raises ValueError."""
-    from aurora_lab.course.formats import cell_roles, editions, notebooks  # noqa: PLC0415 - slow import
+    from aurora_lab.course.formats import cell_roles, editions, notebooks
 
     notebook = notebooks.from_cells(content)
     return {
@@ -113,7 +113,7 @@ class LearningPathHandler(APIHandler):
     @web.authenticated
     @authorized
     def post(self) -> None:
-        from aurora_lab.course.overview.home_page import refresh_home_page  # noqa: PLC0415 - slow import
+        from aurora_lab.course.overview.home_page import refresh_home_page
 
         body: Any = self.get_json_body()
         path_id = body.get("id") if isinstance(body, dict) else None

@@ -213,10 +213,10 @@ class JupyterSession:
 
 def import_lab_app() -> Any:
     """Import and return JupyterLab's application class. This takes a second or two."""
-    from aurora_lab.course.formats import light_schema  # noqa: F401, PLC0415 - saves 2 s, half of the startup time
+    from aurora_lab.course.formats import light_schema  # noqa: F401 - saves 2 s, half of the startup time
 
     # isort: split
-    from jupyterlab.labapp import LabApp  # noqa: PLC0415
+    from jupyterlab.labapp import LabApp
 
     return LabApp
 
@@ -246,7 +246,7 @@ def serve_jupyterlab(
 
 def run_server(application: Any, arguments: list[str], log: Path, on_ready: Callable[[], None]) -> None:
     """Run a Jupyter application class until it is stopped. Raise CommandError if it doesn't start."""
-    from jupyter_server.serverapp import ServerApp  # noqa: PLC0415 - slow import
+    from jupyter_server.serverapp import ServerApp
 
     # Jupyter's own handler would catch SIGTERM while extensions are loading, and exit as if successful.
     ServerApp.init_signal = lambda _server: None  # type: ignore[method-assign, assignment]
@@ -379,7 +379,7 @@ def _logging_config(path: Path) -> dict[str, object]:
 
 
 def _can_encrypt() -> bool:
-    import zmq  # noqa: PLC0415 - slow import
+    import zmq
 
     return bool(zmq.has("curve"))
 

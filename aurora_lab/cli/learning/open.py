@@ -87,7 +87,7 @@ def open_command(
         context.activate_region_environment(home, info, Audience.SHELL)
         if not exercise:
             return info.region, notebook, None
-        from aurora_lab.cli.learning import single_exercise  # noqa: PLC0415 - needs JupyterLab's modules
+        from aurora_lab.cli.learning import single_exercise  # needs JupyterLab's modules
 
         name, replay = single_exercise.write_exercise_notebook(paths, exercise, folder)
         single_exercise.reset_to_lesson_start(paths, exercise, folder, yes)
@@ -137,7 +137,7 @@ def _replay_in_kernel(
     home: Home, session: jupyter.JupyterSession, url: str, notebook: str, replay: Replay | None
 ) -> None:
     if replay:
-        from aurora_lab.cli.learning import single_exercise  # noqa: PLC0415 - needs JupyterLab's modules
+        from aurora_lab.cli.learning import single_exercise  # needs JupyterLab's modules
 
         single_exercise.prepare_kernel(home, session, url, notebook, replay)
 
@@ -151,7 +151,7 @@ def _print_address(address: str, open_browser: bool) -> None:
 def update_home_page(home: Home, folder: Path, *, hide_answers: bool = False) -> str:
     """Write the learner's home page. Return a message about the review questions that are due."""
     # Imported late, because it needs modules that JupyterLab has loaded by now.
-    from aurora_lab.course.overview import home_page  # noqa: PLC0415
+    from aurora_lab.course.overview import home_page
 
     with suppress(OSError):  # an unwritable folder is reported elsewhere, and the lesson still opens
         notice, due_message = home_page.write_home_page(home, find_places(), folder)

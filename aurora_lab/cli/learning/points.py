@@ -28,7 +28,7 @@ def points_command(*, notebook: str | None, html: bool, workspace: Path | None) 
     path = _find_notebook(notebook, resolve_workspace(workspace), paths)
     # The fork server takes longest to get ready, so it loads while this process imports and prepares the rest.
     with temporary_folder("class") as folder, run_private_fork_server(folder, *GRADER_MODULES) as fork_server:
-        from aurora_lab.cli.learning.points_cards import print_points  # noqa: PLC0415 - takes over a second
+        from aurora_lab.cli.learning.points_cards import print_points
 
         print_points(path, paths, fork_server, html=html)
 

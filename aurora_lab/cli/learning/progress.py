@@ -42,7 +42,7 @@ def print_class_progress(folder: Path) -> None:
 
     Raise CommandError if `folder` contains no learners.
     """
-    from rich.table import Table  # noqa: PLC0415 - only needed for a class
+    from rich.table import Table
 
     homes = {home.parent.name: home for home in sorted(folder.glob("*/region")) if home.is_dir()}
     if not homes:

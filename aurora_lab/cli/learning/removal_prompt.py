@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 def remove_lessons_clusters(lesson: Lesson, yes: bool) -> None:
     """Ask, and remove what a lesson has made. Raise CourseError and CommandError."""
-    from aurora_lab.course.checkpoints import cluster_removal  # noqa: PLC0415 - slow to import
+    from aurora_lab.course.checkpoints import cluster_removal
 
     home = context.get_home()
     removal = cluster_removal.plan_lesson_removal(home, lesson)

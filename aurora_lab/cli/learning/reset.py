@@ -46,7 +46,7 @@ def reset_command(lesson: str | None, yes: bool, workspace: Path | None) -> None
 
 def reset_lesson(lesson: CatalogEntry, workspace: Workspace) -> None:
     """Reset a lesson's notebook and its recorded progress, and back up both. Raise OSError on failure."""
-    from aurora_lab.course.overview import home_page  # noqa: PLC0415 - slow, and a region reset doesn't need it
+    from aurora_lab.course.overview import home_page
 
     now = datetime.now().astimezone()
     backup = workspace.reset_lesson(lesson, now)

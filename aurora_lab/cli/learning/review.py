@@ -20,8 +20,8 @@ def review_command() -> None:
     days, then after weeks and months. A wrong answer costs nothing.
     """
 
-    from rich.markdown import Markdown  # noqa: PLC0415 - only this command needs it
-    from rich.theme import Theme  # noqa: PLC0415
+    from rich.markdown import Markdown
+    from rich.theme import Theme
 
     console = context.make_console()
     # Rich's default style gives code a black background, even in a light terminal.

@@ -170,7 +170,7 @@ def _print_report(text: str) -> None:
     if not sys.stdout.isatty():
         click.echo(text, nl=False)
         return
-    from rich.markdown import Markdown  # noqa: PLC0415 - only needed on a terminal
+    from rich.markdown import Markdown
 
     for number, section in enumerate(re.split(r"((?:^    .*\n)+)", text, flags=re.MULTILINE)):
         if number % 2:  # print commands verbatim, because Rich's line breaks would prevent copying

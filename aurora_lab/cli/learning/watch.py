@@ -61,16 +61,16 @@ def watch_command(
 
 def _watch_lesson(paths: CoursePaths, lesson: CatalogEntry, workspace: Workspace, text: bool) -> None:
     # These imports are slow, so they come after the region's start.
-    from aurora_lab.course.checking.checker import CheckerClient, CheckerUnavailableError  # noqa: PLC0415
-    from aurora_lab.course.formats import notebooks  # noqa: PLC0415
-    from aurora_lab.course.formats.editions import read_edition, read_solution, select_edition_of_file  # noqa: PLC0415
-    from aurora_lab.course.formats.plaintext import notebook_to_text  # noqa: PLC0415
-    from aurora_lab.course.kernel.kernel_runner import KernelRunner  # noqa: PLC0415
-    from aurora_lab.course.kernel.request_author import lesson_environment  # noqa: PLC0415
-    from aurora_lab.course.records.lesson_record import LessonRecord  # noqa: PLC0415
-    from aurora_lab.course.records.progress import ProgressLog  # noqa: PLC0415
-    from aurora_lab.course.watch.file_watcher import LessonFileWatcher  # noqa: PLC0415
-    from aurora_lab.course.watch.watch_loop import TerminalLab, WatchContext, WatchLoop  # noqa: PLC0415
+    from aurora_lab.course.checking.checker import CheckerClient, CheckerUnavailableError
+    from aurora_lab.course.formats import notebooks
+    from aurora_lab.course.formats.editions import read_edition, read_solution, select_edition_of_file
+    from aurora_lab.course.formats.plaintext import notebook_to_text
+    from aurora_lab.course.kernel.kernel_runner import KernelRunner
+    from aurora_lab.course.kernel.request_author import lesson_environment
+    from aurora_lab.course.records.lesson_record import LessonRecord
+    from aurora_lab.course.records.progress import ProgressLog
+    from aurora_lab.course.watch.file_watcher import LessonFileWatcher
+    from aurora_lab.course.watch.watch_loop import TerminalLab, WatchContext, WatchLoop
 
     home = context.get_home()
     checker = CheckerClient(home)

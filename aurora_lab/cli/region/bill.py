@@ -103,8 +103,8 @@ def _bill_cluster(
     home = context.get_home()
     info = context.require_running_region(home)
     # Import these late, because pricing a plan doesn't need them.
-    from aurora_lab.course.views.cluster_bill import compute_cluster_bill  # noqa: PLC0415
-    from aurora_lab.emulator.client.metering import UnknownClusterError  # noqa: PLC0415
+    from aurora_lab.course.views.cluster_bill import compute_cluster_bill
+    from aurora_lab.emulator.client.metering import UnknownClusterError
 
     hours = None if last is None else Fraction(last)
     try:
@@ -131,7 +131,7 @@ def _output_bills(
     metadata: dict[str, Any],
 ) -> None:
     if plot is not None:
-        from aurora_lab.course.views.bill_picture import bill_svg  # noqa: PLC0415 - only needed for --plot
+        from aurora_lab.course.views.bill_picture import bill_svg
 
         try:
             plot.write_text(bill_svg(bills, comparison), encoding="utf-8")

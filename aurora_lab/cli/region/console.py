@@ -32,11 +32,11 @@ def console_command(
     Every action can be shown as AWS CLI and boto3 code. The address, which contains a token, goes to standard output.
     Ctrl-C stops the console, but the region keeps running.
     """
-    from aurora_lab.console.app import create_app  # noqa: PLC0415 - Flask and boto3 are slow to import
-    from aurora_lab.console.aws import aws_regions  # noqa: PLC0415
-    from aurora_lab.console.host import Host  # noqa: PLC0415
-    from aurora_lab.console.standalone import TokenAuthenticator, serve  # noqa: PLC0415
-    from aurora_lab.course.views.console_map import MAP_NAV_ENTRY, add_map_page  # noqa: PLC0415
+    from aurora_lab.console.app import create_app
+    from aurora_lab.console.aws import aws_regions
+    from aurora_lab.console.host import Host
+    from aurora_lab.console.standalone import TokenAuthenticator, serve
+    from aurora_lab.course.views.console_map import MAP_NAV_ENTRY, add_map_page
 
     if region is not None and region not in aws_regions():
         raise CommandError(f"AWS has no Region {region!r}. Choose one such as eu-west-1.")

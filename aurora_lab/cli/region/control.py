@@ -66,7 +66,7 @@ def status_command(as_json: bool, region: str | None) -> None:
     if as_json:
         click.echo(json.dumps(state, indent=2))
         return
-    from aurora_lab.cli.region.status_tables import print_status  # noqa: PLC0415 - slow import
+    from aurora_lab.cli.region.status_tables import print_status
 
     print_status(state, context.make_console())
     if bar := download_progress():

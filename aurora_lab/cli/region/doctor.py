@@ -154,7 +154,7 @@ def check_postgresql(home: Home) -> Finding:
 
 def check_containers(home: Home) -> Finding:
     """Check whether the runtime `auto` would choose containers, which are optional. This builds no image."""
-    from aurora_lab.emulator.runtime.select import select_runtime  # noqa: PLC0415 - only needed to query Docker
+    from aurora_lab.emulator.runtime.select import select_runtime
 
     advice = "The lab does not need Docker: it runs PostgreSQL by itself."
     try:
@@ -402,8 +402,8 @@ def doctor_command(as_json: bool) -> None:
 
 
 def _print_findings(findings: list[Finding]) -> None:
-    from rich.table import Table  # noqa: PLC0415 - slow import
-    from rich.text import Text  # noqa: PLC0415
+    from rich.table import Table
+    from rich.text import Text
 
     table = Table(box=None, padding=(0, 2), header_style="dim")
     for heading in ("", "check", "what was found, and what to do"):

@@ -83,7 +83,7 @@ def format_shell_commands(change: EnvironmentChange, shell: str) -> str:
 
 def detect_shell() -> str:
     """Return the nearest shell among this process's ancestors."""
-    import psutil  # noqa: PLC0415 - only `env` without --shell needs it
+    import psutil
 
     try:
         names = [process.name() for process in psutil.Process().parents()]

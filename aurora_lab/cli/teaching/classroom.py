@@ -194,7 +194,7 @@ def _collect_notebooks(file: Path, hub: str, homes: dict[str, Home]) -> None:
 
 def _write_attendance_csv(file: Path, homes: dict[str, Home], lesson: str) -> None:
     """Write each learner's attendance and solved exercises. Raise CommandError if the file can't be written."""
-    from aurora_lab.grader.submissions.attendance import write_attendance  # noqa: PLC0415 - slow import
+    from aurora_lab.grader.submissions.attendance import write_attendance
 
     entries = [find_lesson(lesson)] if lesson else read_catalog(find_places().lessons)
     try:
@@ -273,7 +273,7 @@ def _checkpoint_all(folder: Path, names: list[str], goal: str, *, yes: bool) -> 
         raise CommandError(
             "The checkpoint failed for: " + "; ".join(f"{name} ({error})" for name, error in failed.items())
         )
-    from aurora_lab.course.checkpoints.checkpoint import reload_instructions  # noqa: PLC0415 - boto3 is slow to import
+    from aurora_lab.course.checkpoints.checkpoint import reload_instructions
 
     steps = reload_instructions(goal if "." in goal else "")
     click.echo(f"Tell the learners: click “Go there” at the top of JupyterLab. If it isn't shown: {steps}")

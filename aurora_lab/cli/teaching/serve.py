@@ -111,7 +111,7 @@ def serve_for_jupyterhub(session: jupyter.JupyterSession, notebook: str | None) 
     """Run JupyterLab as a JupyterHub single-user server. Raise CommandError on failure."""
     try:
         # Installed only on a hub's machine.
-        from jupyterhub.singleuser import extension  # type: ignore[import-untyped]  # noqa: PLC0415
+        from jupyterhub.singleuser import extension  # type: ignore[import-untyped]
     except ImportError as error:
         raise CommandError(
             "JupyterHub started this command, but the package jupyterhub is not installed with aurora-lab. "
@@ -123,7 +123,7 @@ def serve_for_jupyterhub(session: jupyter.JupyterSession, notebook: str | None) 
     os.environ["PIP_TARGET"] = str(packages)
     os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [str(packages), os.environ.get("PYTHONPATH")]))
     jupyter.import_lab_app()
-    from aurora_lab.cli.teaching import class_reporter  # noqa: PLC0415 - needs JupyterLab's modules
+    from aurora_lab.cli.teaching import class_reporter  # needs JupyterLab's modules
 
     reporters = [class_reporter.__name__] if CLASS_URL_VARIABLE in os.environ else []
     arguments = jupyter.common_server_arguments(session, notebook, "jupyterhub", *reporters)

@@ -143,7 +143,7 @@ class ReviewSchedule:
 
 def _next_due_date(events: Sequence[tuple[str, str]]) -> datetime:
     """Compute a question's due date from its history."""
-    import fsrs  # noqa: PLC0415 - needed only once an exercise is solved
+    import fsrs
 
     # Schedule in whole days from the first review on, and deterministically.
     scheduler = fsrs.Scheduler(learning_steps=(), relearning_steps=(), enable_fuzzing=False)

@@ -83,7 +83,7 @@ def _feedback_card(question: Question, letter: str, days: int) -> Card:
 
 def review_in_notebook(home: Home) -> None:
     """Show each question below the cell, and ask for a letter there. Raises CourseError, OSError."""
-    from IPython.display import Markdown, display  # noqa: PLC0415 - not needed in a terminal
+    from IPython.display import Markdown, display
 
     def show(content: Card | str) -> None:
         display(Markdown(content) if isinstance(content, str) else content)  # type: ignore[no-untyped-call]

@@ -114,7 +114,7 @@ def _clear_endpoint_override(parsed_globals: Any, **_: Any) -> None:
 
 
 def _add_token_commands(command_table: dict[str, Any], session: Any, **_: Any) -> None:
-    from awscli.customizations.commands import BasicCommand  # type: ignore[import-untyped] # noqa: PLC0415 - slow import
+    from awscli.customizations.commands import BasicCommand  # type: ignore[import-untyped]
 
     class TokenCommand(BasicCommand):  # type: ignore[misc]
         """`aws dsql generate-db-connect-…-auth-token`."""

@@ -97,7 +97,7 @@ def _merge_section(text: str, header: str, lines: str) -> str:
 
 def write_mysql_launchers(folder: Path) -> None:
     """Write the launchers into an existing folder, if MySQL is installed. Raise OSError."""
-    from aurora_lab.emulator.runtime.mysql.binaries import is_installed  # noqa: PLC0415 - imported late to keep startup fast
+    from aurora_lab.emulator.runtime.mysql.binaries import is_installed
 
     if not is_installed(DEFAULT_VERSION):
         return

@@ -155,8 +155,8 @@ class BranchController(ReconcilingComponent):
 
     def _advance_creation(self, branch: Branch, cluster: Cluster | None) -> None:
         """Run the next step of the creation. The reconcile loop retries an API error, and logs it once."""
-        from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions  # noqa: PLC0415 - speeds up startup
-        from aurora_lab.emulator.controlplane.clusters.restores import CLONE, ClusterRestoreActions  # noqa: PLC0415 - speeds up startup
+        from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions
+        from aurora_lab.emulator.controlplane.clusters.restores import CLONE, ClusterRestoreActions
 
         region = self.region
         private = branch["_lab"]
@@ -197,7 +197,7 @@ class BranchController(ReconcilingComponent):
                 self._set_status(branch, "available")
 
     def _advance_deletion(self, branch: Branch, cluster: Cluster | None) -> None:
-        from aurora_lab.emulator.controlplane.clusters.deletion import ClusterDeletionActions  # noqa: PLC0415 - speeds up startup
+        from aurora_lab.emulator.controlplane.clusters.deletion import ClusterDeletionActions
 
         region = self.region
         if cluster is None:

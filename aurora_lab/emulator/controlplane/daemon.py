@@ -203,9 +203,9 @@ def _start_http_server(
     region: Region, runtime_reason: str, stopping: threading.Event, stack: contextlib.ExitStack
 ) -> RegionInfo:
     # Imported late, so that the clusters' servers start in the meantime.
-    from aurora_lab.emulator.controlplane.api.access_control import GuestList  # noqa: PLC0415
-    from aurora_lab.emulator.controlplane.api.server import HttpServer, start_http_server  # noqa: PLC0415
-    from aurora_lab.emulator.controlplane.interfaces import HttpApplications  # noqa: PLC0415
+    from aurora_lab.emulator.controlplane.api.access_control import GuestList
+    from aurora_lab.emulator.controlplane.api.server import HttpServer, start_http_server
+    from aurora_lab.emulator.controlplane.interfaces import HttpApplications
 
     peers.is_guest = GuestList(region.home.guests_file).allows_user
     peers.server_uid = ServerUser.current().uid

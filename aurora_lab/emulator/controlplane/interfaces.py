@@ -63,7 +63,7 @@ class HttpApplications:
         self.app = self._get_or_build(first_region).app
 
     def _serve_savepoints(self, body: Document) -> Any:
-        from aurora_lab.emulator.controlplane.savepoints.api import SavepointApi  # noqa: PLC0415 - only for notebooks
+        from aurora_lab.emulator.controlplane.savepoints.api import SavepointApi
 
         with self._lock:
             self._savepoints = self._savepoints or SavepointApi(

@@ -20,7 +20,7 @@ def stop_orphans(home: Home, runtimes: tuple[str, ...] = ("embedded", "auto")) -
     By default, search both runtimes, because it may be unknown which one the region used. `auto` finds containers if
     there are any.
     """
-    from aurora_lab.emulator.runtime.select import select_runtime  # noqa: PLC0415 - queries the container engine
+    from aurora_lab.emulator.runtime.select import select_runtime  # queries the container engine
 
     for server in find_running_mysql_servers(home.data):  # includes those of templates and other Regions
         server.stop("fast", STOP_TIMEOUT_SECONDS)
@@ -51,7 +51,7 @@ def kill_orphans(folder: Path) -> None:
 def find_running_mysql_servers(folder: Path) -> list[Server]:
     if not list(processes.scan_command_lines(f"--datadir={folder.resolve()}")):
         return []
-    from aurora_lab.emulator.runtime.mysql.server import find_mysql_servers  # noqa: PLC0415 - only needed for MySQL
+    from aurora_lab.emulator.runtime.mysql.server import find_mysql_servers
 
     return list(find_mysql_servers(folder))
 
@@ -61,7 +61,7 @@ def stop_orphaned_mysql_servers(home: Home, known_clusters: Collection[str] = ()
     clusters = home.data.resolve() / "clusters"
     # Look for a MySQL cluster's files first, because scanning all processes is slow.
     if any(clusters.glob("*/volume/seed/ibdata1")):
-        from aurora_lab.emulator.runtime.mysql.server import find_mysql_servers  # noqa: PLC0415 - only needed for MySQL
+        from aurora_lab.emulator.runtime.mysql.server import find_mysql_servers
 
         for server in find_mysql_servers(clusters):
             if server.spec.data.relative_to(clusters).parts[0] not in known_clusters:

@@ -41,7 +41,7 @@ def release_version() -> str:
 
 
 def _distribution_version() -> str:
-    from importlib import metadata  # noqa: PLC0415 - not needed for startup
+    from importlib import metadata
 
     for name in DISTRIBUTIONS:
         with suppress(metadata.PackageNotFoundError):

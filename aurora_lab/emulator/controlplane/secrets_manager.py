@@ -113,7 +113,7 @@ def _intercept_managed_secrets(region: RegionState, backend: Any) -> None:
         )
 
     def rotate(secret: ManagedSecret, params: Document) -> Any:
-        from aurora_lab.emulator.controlplane.state.rotation_rules import days_between_rotations  # noqa: PLC0415 - speeds up startup
+        from aurora_lab.emulator.controlplane.state.rotation_rules import days_between_rotations
 
         rotator = region.component(PasswordRotator)
         if params.get("rotation_lambda_arn"):

@@ -246,7 +246,7 @@ def catch_up_and_promote(
     servers: PostgreSqlServers, target: InstanceSpec, sources: Sequence[Path], writer: str
 ) -> EventMessages:
     """Request a running standby's promotion, after it has replayed `sources`. It gets the dead writer's slots."""
-    from aurora_lab.emulator.dataplane.replication_slots import promote_with_slots, read_logical_slots  # noqa: PLC0415 - speeds up startup
+    from aurora_lab.emulator.dataplane.replication_slots import promote_with_slots, read_logical_slots
 
     name = target.name
     writer_data = servers.layout.data_dir(writer)

@@ -363,7 +363,7 @@ def restore_volume(
     Restartable, because the volume exists only after the final rename. Raise BackupError, ServerStartError, ToolError
     or ClusterError.
     """
-    from aurora_lab.emulator.dataplane.logical_replication import drop_deployment_objects  # noqa: PLC0415 - speeds up startup
+    from aurora_lab.emulator.dataplane.logical_replication import drop_deployment_objects
 
     layout = servers.layout
     runtime = servers.runtime

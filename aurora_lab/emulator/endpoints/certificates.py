@@ -189,7 +189,7 @@ class CertificateAuthority:
     def _create_context(self, name: str) -> ssl.SSLContext:
         if not name:
             return create_refusal_context(self.certificate, self.key)
-        from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415 - uses 10 MB of memory
+        from aurora_lab.emulator.endpoints import signing
 
         addresses = ROUTER_ADDRESSES if name == "localhost" else ()
         try:
@@ -237,7 +237,7 @@ class CertificateAuthority:
 
     def _read_usable_period(self, certificate: Path, key: Path, names: frozenset[str]) -> UsablePeriod:
         """Return `NEVER_USABLE` if the certificate or its key is invalid, or if it doesn't cover `names`."""
-        from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415 - uses 10 MB of memory
+        from aurora_lab.emulator.endpoints import signing
 
         try:
             pair = signing.CertificatePair(certificate.read_bytes(), key.read_bytes())
@@ -247,12 +247,12 @@ class CertificateAuthority:
         return _usable_period(info) if names <= info.names else NEVER_USABLE
 
     def _read_ca(self) -> signing.CertificatePair:
-        from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415 - uses 10 MB of memory
+        from aurora_lab.emulator.endpoints import signing
 
         return signing.CertificatePair(self.ca_file.read_bytes(), self.ca_key.read_bytes())
 
     def _create_ca(self, now: datetime.datetime) -> UsablePeriod:
-        from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415 - uses 10 MB of memory
+        from aurora_lab.emulator.endpoints import signing
 
         name = f"Aurora Lab {self.region} Root CA RSA2048 G1"
         pair = signing.create_ca_certificate(name, PERMITTED_DOMAINS, LOOPBACK_NETWORK, CA_LIFETIME, now)
@@ -262,7 +262,7 @@ class CertificateAuthority:
         return _usable_period(signing.inspect_certificate(pair, pair.certificate))
 
     def _create_server_certificate(self, now: datetime.datetime) -> UsablePeriod:
-        from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415 - uses 10 MB of memory
+        from aurora_lab.emulator.endpoints import signing
 
         pair = signing.create_server_certificate(self._read_ca(), self.server_names(), SERVER_LIFETIME, now)
         write_atomically(self.key, pair.key, mode=0o600)

@@ -105,7 +105,7 @@ class Forwarder:
         self._relay: Relay | None = None
         if native and isinstance(self._poller, EpollPoller):
             with suppress(ImportError, OSError):  # ctypes is missing, or the CPU architecture is unsupported
-                from aurora_lab.emulator.runtime import relay  # noqa: PLC0415 - only the forwarder's process needs it
+                from aurora_lab.emulator.runtime import relay
 
                 self._relay = relay.Relay(self._poller.fileno(), self._buffer)
 

@@ -1,4 +1,7 @@
-"""Waits for new files in a set of folders, with inotify on Linux and by polling elsewhere."""
+"""Waits for new files in a set of folders, with inotify on Linux and by polling elsewhere.
+
+watchfiles can't add a folder to a running watch, and would add a compiled dependency to the region's wheel.
+"""
 
 from __future__ import annotations
 

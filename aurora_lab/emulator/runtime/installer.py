@@ -107,7 +107,7 @@ def _is_uv(installer: Sequence[str]) -> bool:
 
 def _locate_wheels(installer: Sequence[str], requirements: Path, run: _Run) -> list[_Wheel]:
     """Return the wheels that suit this machine, or none if the installer can't name their URLs and hashes."""
-    import tomllib  # noqa: PLC0415 - slow, and every `aurora-lab` command imports this module
+    import tomllib
 
     with suppress(RuntimeUnavailableError, LookupError, ValueError):
         if _is_uv(installer):
@@ -185,7 +185,7 @@ def _installer_command() -> list[str]:
 
 def _recorded_installer() -> str:
     """Return the name of the installer in the lab's package metadata, such as `uv` or `pip`."""
-    from importlib import metadata  # noqa: PLC0415 - slow, and every `aurora-lab` command imports this module
+    from importlib import metadata
 
     try:
         return (metadata.distribution("aurora-lab").read_text("INSTALLER") or "").strip()

@@ -266,7 +266,7 @@ def unpack_conda_archive(archive: PinnedArchive, title: str, staging: Path, targ
 
 
 def _run_conda_forge(arguments: Sequence[str], title: str, staging: Path, target: Path) -> None:
-    from aurora_lab.common.environment import PYTHON_COMMAND  # noqa: PLC0415 - not needed for startup
+    from aurora_lab.common.environment import PYTHON_COMMAND
 
     folder = download_folder(target)
     installer.download_package(

@@ -49,7 +49,7 @@ def resolve_auto_runtime(name: str) -> str:
 
 
 def _create_embedded_runtime() -> Runtime:
-    from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime  # noqa: PLC0415 - speeds up startup
+    from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime
 
     return EmbeddedRuntime()
 
@@ -61,7 +61,7 @@ def _create_container_runtime(home_folder: Path) -> Runtime:
             "(`aurora-lab start --runtime embedded`)."
         )
     # Imported here, because a region starts half a second faster without the Docker client.
-    from aurora_lab.emulator.runtime.containers import ContainerRuntime  # noqa: PLC0415
+    from aurora_lab.emulator.runtime.containers import ContainerRuntime
 
     return ContainerRuntime(home_folder)
 
@@ -77,7 +77,7 @@ def _containers_unavailable_reason() -> str | None:
         return "no container engine answers"
     if not _has_testcontainers():
         return "testcontainers is not installed"
-    from aurora_lab.emulator.runtime import container_engine, image  # noqa: PLC0415 - speeds up startup
+    from aurora_lab.emulator.runtime import container_engine, image
 
     try:
         client = container_engine.connect(ping_seconds=ENGINE_TIMEOUT_SECONDS)

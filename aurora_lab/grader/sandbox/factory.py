@@ -53,7 +53,7 @@ def _create_sandbox_of_level(level: str, shared: SharedResources) -> Sandbox:
         if os.geteuid() != 0:
             raise SandboxError("only root can change to another user")
         return _create_user_sandbox(shared)
-    from aurora_lab.grader.sandbox.container import ContainerSandbox  # noqa: PLC0415 - slow to import
+    from aurora_lab.grader.sandbox.container import ContainerSandbox
 
     try:
         return ContainerSandbox()

@@ -335,7 +335,7 @@ def _other_pids() -> list[int]:
 
 def _query_ps(column: str, *arguments: str) -> list[tuple[int, int]]:
     """Return (pid, value) pairs for a numeric column of `ps`. This is for macOS, which has no /proc."""
-    from subprocess import DEVNULL, PIPE, Popen  # noqa: PLC0415 - slow to import
+    from subprocess import DEVNULL, PIPE, Popen
 
     try:
         with Popen(["/bin/ps", "-o", f"pid=,{column}=", *arguments], stdout=PIPE, stderr=DEVNULL) as process:

@@ -61,7 +61,7 @@ def read_queries(argument: str, engine: str = POSTGRESQL) -> list[str]:
 
 def _split_queries(text: str, engine: str) -> list[str]:
     """Return slices of the text, so that the server gets each query as it was written. May raise ValueError."""
-    import sqlglot  # noqa: PLC0415 - slow import
+    import sqlglot
 
     try:
         # The line break ends a last comment.

@@ -9,7 +9,7 @@ from aurora_lab.testing.drill.triggers import TriggerRecorder
 
 def create_recorder(cluster: ProgramCluster) -> Recorder:
     if isinstance(cluster, MySqlCluster):
-        from aurora_lab.testing.drill.binlog import BinlogRecorder  # noqa: PLC0415 - only needed for MySQL
+        from aurora_lab.testing.drill.binlog import BinlogRecorder
 
         return BinlogRecorder(cluster)
     return TriggerRecorder(cluster)

@@ -49,7 +49,7 @@ class LeaseServer:
     def start_cluster(self, engine: str, url: str | None) -> None:
         """Start a cluster, unless `url` names one on AWS."""
         if url is not None:
-            from aurora_lab.testing.leasing.aws import AwsLeaseProvider  # noqa: PLC0415
+            from aurora_lab.testing.leasing.aws import AwsLeaseProvider
 
             # A real account needs the user's own profile and credential helper.
             self._is_on_aws = True
@@ -63,7 +63,7 @@ class LeaseServer:
         )
         # Import this only now, while the region starts in the background: the import takes half as long as that
         # start.
-        from aurora_lab.testing.leasing.local import LocalLeaseProvider  # noqa: PLC0415
+        from aurora_lab.testing.leasing.local import LocalLeaseProvider
 
         home = wait_for_region()
         self._step = "making a cluster"
@@ -121,7 +121,7 @@ def dispatch_request(lease_server: LeaseServer, method: str, arguments: list[Any
     try:
         return {"value": getattr(lease_server, method)(*arguments)}
     except Exception as error:
-        from aurora_lab.testing.drill.incidents import UnsupportedIncidentError  # noqa: PLC0415 - lazy for a fast start
+        from aurora_lab.testing.drill.incidents import UnsupportedIncidentError
 
         return {"skip" if isinstance(error, UnsupportedIncidentError) else "error": str(error) or repr(error)}
 

@@ -120,7 +120,7 @@ def element_shape(shape: Any) -> Any:
 
 def _paginator_for_method(operation: OperationModel, method: ProviderMethod) -> Paginator | None:
     """Return the operation's paginator, or None if the method accepts the marker and so paginates by itself."""
-    from aurora_lab.emulator.controlplane.api.pagination import find_paginator  # noqa: PLC0415 - speeds up startup
+    from aurora_lab.emulator.controlplane.api.pagination import find_paginator
 
     paginator = find_paginator(operation.service_model.service_name, operation.name)
     return None if paginator and paginator.marker_param in _accepted_keywords(method)[0] else paginator

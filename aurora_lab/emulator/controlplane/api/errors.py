@@ -53,7 +53,7 @@ def aws_error(name: str, message: str, service: str = "rds", **fields: Any) -> A
     The model supplies the code and the status, so `aws_error("DBInstanceNotFoundFault", "...")` is sent as
     `DBInstanceNotFound` with HTTP 404. Raise KeyError if the service has no such error.
     """
-    from aurora_lab.emulator.controlplane.api import models  # noqa: PLC0415 - botocore is slow to import, and the CLI doesn't need it
+    from aurora_lab.emulator.controlplane.api import models
 
     shape = models.error_shapes(service)[name]
     traits = shape.metadata.get("error", {})

@@ -9,6 +9,9 @@ A parameter is one of:
 No parameter is silently ignored. A test compares each table with the service model, and fails if AWS has a parameter
 that the table lacks. `test_labeled_parameters.py` fails unless each applied or recorded parameter is read back, or its
 effect is asserted.
+
+Only refusals need code at run time, so an action whose table has none never reads it. The tests and the page on API
+coverage find every table by themselves.
 """
 
 from __future__ import annotations

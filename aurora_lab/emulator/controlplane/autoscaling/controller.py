@@ -68,7 +68,7 @@ class AutoScalingController(ReconcilingComponent):
     def instance_actions(self) -> InstanceActions:
         """The API actions on instances, which auto scaling calls like any other client."""
         # Imported lazily, as in the daemon, because it accounts for most of the import time.
-        from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions  # noqa: PLC0415
+        from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions
 
         return InstanceActions(self.region)
 

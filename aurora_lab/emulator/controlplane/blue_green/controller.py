@@ -35,7 +35,7 @@ class BlueGreenController(ReconcilingComponent):
         """Stop resolving the endpoints of clusters that are switching over."""
         for deployment in self.region.store.all(BLUE_GREEN):
             if deployment["Status"] == "SWITCHOVER_IN_PROGRESS":
-                from aurora_lab.emulator.controlplane.blue_green.switchover import fence_dns_records  # noqa: PLC0415 - speeds up startup
+                from aurora_lab.emulator.controlplane.blue_green.switchover import fence_dns_records
 
                 records = fence_dns_records(self.region, deployment, records)
         return records
@@ -57,7 +57,7 @@ class BlueGreenController(ReconcilingComponent):
         deployments = self.region.store.all(BLUE_GREEN)
         if not deployments:
             return None
-        from aurora_lab.emulator.controlplane.blue_green.steps import DeploymentSteps  # noqa: PLC0415 - speeds up startup
+        from aurora_lab.emulator.controlplane.blue_green.steps import DeploymentSteps
 
         delays = map(DeploymentSteps(self.region, self._retries).reconcile, deployments)
         return min((delay for delay in delays if delay is not None), default=None)

@@ -56,7 +56,7 @@ class AlarmController(ReconcilingComponent):
         alarms = self.region.store.view(ALARM)
         if not alarms and not self._scaling_alarms:
             return None
-        from aurora_lab.emulator.controlplane.cloudwatch import alarm_evaluation  # noqa: PLC0415 - speeds up startup
+        from aurora_lab.emulator.controlplane.cloudwatch import alarm_evaluation
 
         for alarm in alarms.values():
             if change := alarm_evaluation.find_state_change(self.region, alarm, self._started_at):
@@ -84,14 +84,14 @@ class AlarmController(ReconcilingComponent):
             self._announce_state(old, new)
 
     def _announce_configuration(self, operation: str, old: Document | None, alarm: Document) -> None:
-        from aurora_lab.emulator.controlplane.cloudwatch import alarm_messages  # noqa: PLC0415 - speeds up startup
+        from aurora_lab.emulator.controlplane.cloudwatch import alarm_messages
 
         self.history.append(alarm_messages.build_configuration_item(operation, alarm))
         event = alarm_messages.build_configuration_event(self.region, operation, old, alarm)
         self.region.component(EventPublisher).enqueue_bus_event(event)
 
     def _announce_state(self, old: Document, alarm: Document) -> None:
-        from aurora_lab.emulator.controlplane.cloudwatch import alarm_messages  # noqa: PLC0415 - speeds up startup
+        from aurora_lab.emulator.controlplane.cloudwatch import alarm_messages
 
         region = self.region
         publisher = region.component(EventPublisher)

@@ -96,7 +96,7 @@ class ClusterController(Controller[Cluster]):
             self.serving_servers,
             lambda: self.plane.nodes.faults(),  # noqa: PLW0108 - the plane may be replaced
         )
-        from aurora_lab.emulator.controlplane.clusters.injections import FaultInjector  # noqa: PLC0415 - speeds up startup
+        from aurora_lab.emulator.controlplane.clusters.injections import FaultInjector
 
         self.injections = FaultInjector(self)
         self._disconnected_since: dict[str, float] = {}

@@ -65,7 +65,7 @@ def _next_cluster_change(cluster: Cluster) -> Callable[[ClusterController, Clust
 
 def _apply_pending_rename(controller: ClusterController, cluster: Cluster) -> None:
     """Rename the cluster, unless another cluster has taken the name meanwhile."""
-    from aurora_lab.emulator.controlplane.clusters.modification import rename_cluster  # noqa: PLC0415 - speeds up startup
+    from aurora_lab.emulator.controlplane.clusters.modification import rename_cluster
 
     if new_identifier := cluster["PendingModifiedValues"].pop("DBClusterIdentifier", None):
         try:
@@ -78,7 +78,7 @@ def _apply_pending_rename(controller: ClusterController, cluster: Cluster) -> No
 
 def _apply_pending_network_change(controller: ClusterController, cluster: Cluster) -> None:
     """Move the cluster into or out of a VPC, unless its new subnet group has been deleted meanwhile."""
-    from aurora_lab.emulator.controlplane.clusters.network_access import apply_network_change  # noqa: PLC0415 - speeds up startup
+    from aurora_lab.emulator.controlplane.clusters.network_access import apply_network_change
 
     if cluster["Status"] == "available":
         try:
@@ -88,7 +88,7 @@ def _apply_pending_network_change(controller: ClusterController, cluster: Cluste
 
 
 def _begin_pending_upgrade(controller: ClusterController, cluster: Cluster) -> None:
-    from aurora_lab.emulator.controlplane.clusters.upgrades import begin_cluster_upgrade  # noqa: PLC0415 - speeds up startup
+    from aurora_lab.emulator.controlplane.clusters.upgrades import begin_cluster_upgrade
 
     if upgrade := cluster["_lab"].get("upgrade_later"):
         resume_for_admin_action(controller.region, cluster)
@@ -104,7 +104,7 @@ def _apply_instance_changes(controller: ClusterController, identifier: str) -> N
         instance = region.store.get(INSTANCE, identifier)
         if instance is None or instance["DBInstanceStatus"] != "available":
             return
-        from aurora_lab.emulator.controlplane.clusters.instance_actions import begin_instance_modification  # noqa: PLC0415 - speeds up startup
+        from aurora_lab.emulator.controlplane.clusters.instance_actions import begin_instance_modification
 
         begin_instance_modification(region, instance)
         put_instance(region, instance)

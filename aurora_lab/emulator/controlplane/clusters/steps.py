@@ -104,7 +104,7 @@ def _create_express_writer(controller: ClusterController, cluster: Cluster) -> N
 
 
 def _upgrade_cluster(controller: ClusterController, cluster: Cluster) -> bool:
-    from aurora_lab.emulator.controlplane.clusters.upgrade_steps import run_upgrade_step  # noqa: PLC0415 - speeds up startup
+    from aurora_lab.emulator.controlplane.clusters.upgrade_steps import run_upgrade_step
 
     return run_upgrade_step(controller, cluster)
 

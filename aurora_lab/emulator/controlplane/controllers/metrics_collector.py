@@ -115,7 +115,7 @@ class MetricsCollector:
         record("DatabaseConnections", measurement.connections, "Count", *dimensions, at=at)
         if measurement.replica_lag_ms is not None and cluster is not None:
             record("AuroraReplicaLag", measurement.replica_lag_ms, "Milliseconds", *dimensions, at=at)
-        from aurora_lab.emulator.controlplane.controllers.health_metrics import compute_health_metrics  # noqa: PLC0415 - speeds up startup
+        from aurora_lab.emulator.controlplane.controllers.health_metrics import compute_health_metrics
 
         for name, value, unit in compute_health_metrics(cluster, instance, before, measurement):
             record(name, value, unit, *dimensions, at=at)

@@ -53,7 +53,7 @@ def validate_auth_token(token: str, host: str, region: str, user: str, secrets: 
 
 def generate_admin_token(host: str, region: str) -> str:
     """Return an auth token for user `admin`, valid for 15 minutes and signed with the lab's key."""
-    import botocore.session  # noqa: PLC0415 - speeds up startup
+    import botocore.session
 
     client: Any = botocore.session.Session().create_client(
         "dsql", region_name=region, aws_access_key_id=DUMMY_KEY, aws_secret_access_key=DUMMY_SECRET

@@ -221,8 +221,8 @@ class _DsqlController(Reconciler):
 
     def __init__(self, region: RegionState) -> None:
         # Imported lazily, because a region without DSQL doesn't need them.
-        from aurora_lab.emulator.controlplane.dsql.recovery import DsqlBackups  # noqa: PLC0415
-        from aurora_lab.emulator.controlplane.dsql.relay import DsqlRelay  # noqa: PLC0415
+        from aurora_lab.emulator.controlplane.dsql.recovery import DsqlBackups
+        from aurora_lab.emulator.controlplane.dsql.relay import DsqlRelay
 
         super().__init__("dsql clusters", POLL_SECONDS)
         self._region = region
@@ -381,8 +381,8 @@ class _DsqlController(Reconciler):
 
     def _resolve_host(self, host: str) -> ClusterServer:
         """Return the server that the relay connects clients of `host` to. Raises RefusedError."""
-        from aurora_lab.emulator.controlplane.dsql.relay import ClusterServer  # noqa: PLC0415 - speeds up startup
-        from aurora_lab.emulator.controlplane.pgwire.messages import RefusedError  # noqa: PLC0415
+        from aurora_lab.emulator.controlplane.dsql.relay import ClusterServer
+        from aurora_lab.emulator.controlplane.pgwire.messages import RefusedError
 
         for cluster in self._region.store.all(DSQL_CLUSTER):
             if cluster["endpoint"] == host:

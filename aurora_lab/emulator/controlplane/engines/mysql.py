@@ -167,7 +167,7 @@ FROM (
         return version
 
     def parameter_catalogue(self, version_manager: VersionManager, version: str) -> ParameterCatalogue:  # noqa: ARG002 - unused: one built-in table covers all MySQL versions
-        from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue  # noqa: PLC0415 - the command line needs no servers
+        from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue
 
         return ParameterCatalogue(version, [])
 
@@ -199,8 +199,8 @@ FROM (
 
     def volume_template(self, version_manager: VersionManager, version: str, folder: Path) -> MySqlTemplate:  # noqa: ARG002 - unused: the template doesn't depend on the folder
         # Imported lazily, since most regions have no MySQL cluster.
-        from aurora_lab.emulator.dataplane.mysql.template import MySqlTemplate  # noqa: PLC0415
-        from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime  # noqa: PLC0415
+        from aurora_lab.emulator.dataplane.mysql.template import MySqlTemplate
+        from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime
 
         return MySqlTemplate(MySqlRuntime(version), version_manager.default.template.folder, version)
 

@@ -58,7 +58,7 @@ class ReplicationLinks(Component):
 
     def ensure_link(self, region: RegionState, cluster: Cluster) -> Address:
         """Open a secondary cluster's link if necessary, and return the address to stream WAL from. Raise OSError."""
-        from aurora_lab.emulator.dataplane.replication_link import ReplicationLink  # noqa: PLC0415 - start-up time
+        from aurora_lab.emulator.dataplane.replication_link import ReplicationLink
 
         storage = secondary_storage_server(cluster)
         assert storage is not None, "a secondary cluster has a storage server"

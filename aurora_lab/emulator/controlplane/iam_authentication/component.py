@@ -129,7 +129,7 @@ class IamAuthentication(Component):
                     cluster["IAMDatabaseAuthenticationEnabled"] and get_engine(cluster).server_speaks_first
                 )
                 if is_needed and resource_id not in self._token_servers and not self._closed:
-                    from aurora_lab.emulator.controlplane.iam_authentication.mysql_token_server import (  # noqa: PLC0415 - imported late, because most regions don't need it
+                    from aurora_lab.emulator.controlplane.iam_authentication.mysql_token_server import (
                         TokenValidationServer,
                     )
 
@@ -166,7 +166,7 @@ class IamAuthentication(Component):
         The listener keeps running when IAM authentication is disabled, so that its open connections survive.
         """
         # Imported late, because most regions don't need it.
-        from aurora_lab.emulator.controlplane.iam_authentication.listener import (  # noqa: PLC0415
+        from aurora_lab.emulator.controlplane.iam_authentication.listener import (
             IamAuthListener,
             InstanceCallbacks,
         )

@@ -97,7 +97,7 @@ def expire_tokens(region: RegionState) -> None:
 
 def generate_auth_token(host: str, port: int, user: str, region: str) -> str:
     """Return an auth token that is signed with the lab's key."""
-    import botocore.session  # noqa: PLC0415 - speeds up startup
+    import botocore.session
 
     client: Any = botocore.session.Session().create_client(
         "rds", region_name=region, aws_access_key_id=DUMMY_KEY, aws_secret_access_key=DUMMY_SECRET
@@ -111,7 +111,10 @@ def token_rejection_reason(
     """Return why `token` does not let `user` log in now, or "" if it does."""
     parsed = parse_auth_token(token)
     if not parsed.is_auth_token:
-        return f"{user} must sign in with an authentication token, not with a password. {NEW_TOKEN_HINT}"
+        return (
+            f"{user} must sign in with an authentication token, not with a password. If you have a token, check "
+            "that the client got its value. If not, run `aws rds generate-db-auth-token`."
+        )
     return _scope_rejection_reason(parsed, user, audience) or _validity_rejection_reason(
         parsed, audience, now or datetime.now(UTC)
     )

@@ -102,7 +102,7 @@ class LabApi:
 
     @cached_property
     def _get_live_state(self) -> Callable[[], Document]:
-        from aurora_lab.emulator.controlplane.lab_api.live_view import LiveView  # noqa: PLC0415 - speeds up startup
+        from aurora_lab.emulator.controlplane.lab_api.live_view import LiveView
 
         return LiveView(self._region).snapshot
 
@@ -309,7 +309,7 @@ class LabApi:
         return {"version": ensure_mysql_binaries(default_version()).version}
 
     def _list_active_faults(self) -> list[Document]:
-        from aurora_lab.emulator.controlplane.lab_api import active_faults  # noqa: PLC0415 - speeds up startup
+        from aurora_lab.emulator.controlplane.lab_api import active_faults
 
         return active_faults.list_active_faults(self._region)
 
@@ -320,7 +320,7 @@ class LabApi:
         the standby of a Multi-AZ instance if "standby" is true.
         """
         if "kind" in body:
-            from aurora_lab.emulator.controlplane.lab_api.faults import apply_fault  # noqa: PLC0415 - speeds up startup
+            from aurora_lab.emulator.controlplane.lab_api.faults import apply_fault
 
             try:
                 return apply_fault(self._region, body)

@@ -175,7 +175,7 @@ class MotoMount:
     def _load_app(self, service: str) -> WSGIApplication:
         if service not in self._apps:
             require_tested_moto()
-            from aurora_lab.emulator.controlplane.moto import patches  # noqa: PLC0415 - not needed at start-up
+            from aurora_lab.emulator.controlplane.moto import patches
 
             module = importlib.import_module("moto.moto_server.werkzeug_app")
             if service == "ec2":

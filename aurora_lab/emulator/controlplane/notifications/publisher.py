@@ -72,7 +72,7 @@ class EventPublisher(ReconcilingComponent):
                 _publish_to_sns(self.open_moto, message)
             else:
                 with self.open_moto("events") as events:
-                    from aurora_lab.emulator.controlplane.notifications.eventbridge import put_on_default_bus  # noqa: PLC0415 - speeds up startup
+                    from aurora_lab.emulator.controlplane.notifications.eventbridge import put_on_default_bus
 
                     put_on_default_bus(events, message)
         store = self.region.store

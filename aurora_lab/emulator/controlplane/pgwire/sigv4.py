@@ -64,9 +64,9 @@ class AuthToken:
 
     def _compute_signature(self, region: str, service: str, key: str, secret: str) -> str:
         # Imported late: a region that receives no tokens does not need it.
-        from botocore.auth import SigV4QueryAuth  # noqa: PLC0415
-        from botocore.awsrequest import AWSRequest  # noqa: PLC0415
-        from botocore.credentials import Credentials  # noqa: PLC0415
+        from botocore.auth import SigV4QueryAuth
+        from botocore.awsrequest import AWSRequest
+        from botocore.credentials import Credentials
 
         auth = SigV4QueryAuth(Credentials(key, secret), service, region)
         address, _, query = self.text.partition("?")

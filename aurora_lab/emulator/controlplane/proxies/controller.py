@@ -216,13 +216,13 @@ class ProxyController(ReconcilingComponent):
             if self._listener is not None:
                 return False
             # Imported lazily, because a region without a proxy doesn't need it.
-            from aurora_lab.emulator.controlplane.proxies.listener import ProxyListener  # noqa: PLC0415
+            from aurora_lab.emulator.controlplane.proxies.listener import ProxyListener
 
             self._listener = ProxyListener(self.region.certificate, self.region.key, self._resolve_host)
             return True
 
     def _get_pool(self, proxy: Proxy) -> ConnectionPool:
-        from aurora_lab.emulator.controlplane.proxies.pool import ConnectionPool  # noqa: PLC0415 - imported lazily, like the listener
+        from aurora_lab.emulator.controlplane.proxies.pool import ConnectionPool
 
         proxy_id = proxy_resource_id(proxy)
         with self._lock:
@@ -254,7 +254,7 @@ class ProxyController(ReconcilingComponent):
         raise RefusedError("08006", f"no RDS proxy has the endpoint {host}")
 
     def _build_endpoint_config(self, proxy: Proxy, host: str, *, read_only: bool) -> EndpointConfig:
-        from aurora_lab.emulator.controlplane.proxies.listener import EndpointConfig  # noqa: PLC0415 - imported lazily, only if there is a proxy
+        from aurora_lab.emulator.controlplane.proxies.listener import EndpointConfig
 
         proxy_id = proxy_resource_id(proxy)
         name = proxy["DBProxyName"]
@@ -280,7 +280,7 @@ class ProxyController(ReconcilingComponent):
         )
 
     def _find_credentials(self, proxy_id: str, user: str) -> Credentials | None:
-        from aurora_lab.emulator.controlplane.proxies.listener import Credentials  # noqa: PLC0415 - imported lazily, only if there is a proxy
+        from aurora_lab.emulator.controlplane.proxies.listener import Credentials
 
         proxy = self.region.store.get(PROXY, proxy_id)
         if proxy is not None:
@@ -341,7 +341,7 @@ class ProxyController(ReconcilingComponent):
         return cached
 
     def _get_pool_config(self, proxy_id: str) -> PoolConfig:
-        from aurora_lab.emulator.controlplane.proxies.pool import PoolConfig  # noqa: PLC0415 - imported lazily, like the listener
+        from aurora_lab.emulator.controlplane.proxies.pool import PoolConfig
 
         cached = self._get_target(proxy_id)
         if cached is None:
@@ -376,7 +376,7 @@ class ProxyController(ReconcilingComponent):
         self._log_lines.append((proxy_name, int(datetime.now(UTC).timestamp() * 1000), line))
 
     def _record_metrics(self, proxy: Proxy) -> None:
-        from aurora_lab.emulator.controlplane.proxies.pool import PoolMetrics  # noqa: PLC0415 - imported lazily, like the listener
+        from aurora_lab.emulator.controlplane.proxies.pool import PoolMetrics
 
         pool = self._get_pool(proxy)
         pool_metrics, pool.metrics = pool.metrics, PoolMetrics()

@@ -19,6 +19,7 @@ from aurora_lab.emulator.controlplane.proxies.documents import (
     merge_pool_config,
     validate_target_group_name,
 )
+from aurora_lab.emulator.controlplane.proxies.request_rules import MODIFY_TARGET_GROUP_RULES
 from aurora_lab.emulator.controlplane.schema.documents import (
     Cluster,
     Instance,
@@ -128,9 +129,15 @@ class ProxyTargetActions(Actions):
         return {"TargetGroups": [describe_target_group(self.region, get_proxy(self.region, DBProxyName))]}
 
     def modify_db_proxy_target_group(
-        self, *, DBProxyName: str, TargetGroupName: str, ConnectionPoolConfig: Document | None = None
+        self,
+        *,
+        DBProxyName: str,
+        TargetGroupName: str,
+        ConnectionPoolConfig: Document | None = None,
+        **params: Any,
     ) -> Document:
         """Change how many connections a proxy has, and how long clients wait for one."""
+        MODIFY_TARGET_GROUP_RULES.reject_unsupported(params)
         region = self.region
         validate_target_group_name(TargetGroupName)
         with region.component(ProxyController).edit_proxy(DBProxyName) as proxy:

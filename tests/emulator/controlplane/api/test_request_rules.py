@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import re
 from importlib import import_module
 from pathlib import Path
 from typing import Any
@@ -50,6 +51,15 @@ def test_rules_match_parameters_of_their_operation(qualified_name: str) -> None:
     # These are the pinned botocore's. Newer parameters are refused before any action sees them.
     members = [name for name in known_parameters(rules.service, rules.operation) or () if "." not in name]
     assert sorted([*rules.applied, *rules.recorded, *rules.refused]) == sorted(members)
+
+
+def test_every_table_with_refusals_is_enforced() -> None:
+    files = (PACKAGE / "emulator/controlplane").rglob("*.py")
+    code = "".join(path.read_text(encoding="utf-8") for path in files)
+    names = [name.rpartition(".")[2] for name, rules in find_all_rules().items() if rules.refused]
+    assert [
+        name for name in names if not re.search(rf"\b{name}\.(reject_unsupported\(|refused:)", code)
+    ] == []
 
 
 def unnamed_parameters(operation: str) -> set[str]:

@@ -17,7 +17,7 @@ def select_codec(service: str, client_protocol: WireProtocol | None = None) -> C
     if none is implemented.
     """
     # Like the service models, the codecs aren't needed until the first AWS request.
-    from aurora_lab.emulator.controlplane.api.codec import json, query, rest_json  # noqa: PLC0415
+    from aurora_lab.emulator.controlplane.api.codec import json, query, rest_json
 
     model = service_model(service)
     protocols = model.metadata.get("protocols") or [model.metadata["protocol"]]
