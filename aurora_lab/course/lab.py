@@ -418,8 +418,6 @@ class Lab(LabHelpers, MySqlHelpers):
         runner = _find_runner()
         if runner and runner.has_lost_state():
             return self.set_up(exercise)
-        if self._missing_imports(exercise):  # The journal doesn't have the cells that a setup ran.
-            self.resume(exercise[:2])
         return None
 
     @_card_instead_of_error

@@ -20,6 +20,7 @@ from aurora_lab.course.kernel.rerun.lesson_cells import LessonCell, LessonCells
 from aurora_lab.course.kernel.rerun.lesson_files import Contents
 from aurora_lab.course.kernel.rerun.savepoint_client import SavepointClient
 from aurora_lab.course.records.run_journal import (
+    REPLAY_ROLE,
     CellRun,
     list_changes_of_added_cells,
     read_journal,
@@ -167,6 +168,9 @@ class History:
         """Restore the definitions and values of the runs that an earlier kernel made."""
         namespace = self._shell.user_ns
         read_only_functions: set[str] = set()
+        for cell in () if "lab" in namespace else self._list_replayed_cells():
+            definitions = cell_definitions(cell.source, self._shell.transform_cell, read_only_functions)
+            execute_definitions(definitions, namespace)
         missing = [run for run in runs if run.cell_id not in self._undo_logs]
         for run in missing:
             before = KernelState.capture(namespace)
@@ -182,6 +186,17 @@ class History:
             self._undo_logs[run.cell_id] = before.undo_log(KernelState.capture(namespace))
         if missing and (scale := runs[-1].clock_scale):  # A region starts with the default clock.
             client.call_lab_api(self._home, "scale", {"scale": scale})
+
+    def _list_replayed_cells(self) -> list[LessonCell]:
+        """Return the given cells above the learner's first run. A setup runs them without the journal."""
+        if not (runs := self.read()):
+            return []
+        cells = self._cells.cells
+        start = cells[runs[0].cell_id].index
+        if runs[0].role == REPLAY_ROLE:
+            later = [cell.index for cell in cells.values() if cell.role == "answer" and cell.index > start]
+            start = min([*later, *(cells[run.cell_id].index for run in runs[1:])], default=start)
+        return [cell for cell in cells.values() if cell.role == "given" and cell.index < start]
 
     def begin(
         self,

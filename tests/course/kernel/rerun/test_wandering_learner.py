@@ -159,3 +159,13 @@ class Learner:
 def test_cards_stay_true_for_a_wandering_learner(lesson, seed, steps):
     with start_learner_kernel(lesson) as kernel:
         Learner(kernel, lesson, seed).wander(steps)
+
+
+@pytest.mark.extended
+def test_new_kernel_has_the_definitions_of_the_cells_that_a_setup_ran():
+    with start_learner_kernel("00") as kernel:
+        kernel.run('from aurora_lab import lab\nlab.set_up("00.4", delete_clusters=True)')
+        for _ in range(2):  # before the learner's first run, and after it
+            kernel.restart()
+            assert not kernel.answer("00.4").error
+            assert ": passed" in kernel.check("00.4")
