@@ -36,6 +36,7 @@ class Learner:
         self.random = random.Random(seed)
         self.checks = load_lesson(find_places().checks_path(lesson))
         entry = next(entry for entry in read_catalog(find_places().lessons) if entry.number == lesson)
+        self.order = entry.exercises
         self.core = entry.unsolved_required(())
         self.cells = [
             cell for cell in LessonCells(kernel.path).cells.values() if "Optional" not in cell.section
@@ -63,10 +64,12 @@ class Learner:
         return output
 
     def run_given_cells(self):
+        """A cell above an optional section belongs to that section's exercise."""
+        first = self.order.index(self.core[self.place - 1]) + 1 if self.place else 0
         for cell in self.cells:
             if cell.id == self.answer_id:
                 return
-            if cell.exercise == self.exercise:
+            if cell.exercise in self.order[first:]:
                 self.run(cell.id, cell.source)
 
     def check(self, exercise):
