@@ -31,7 +31,7 @@ folder.mkdir(mode=0o700, parents=True, exist_ok=True)
 os.chdir(folder)
 
 if hasattr(os, "geteuid") and os.geteuid() == 0:
-    print("You are root, and so is every learner: run this as a user who owns nothing else.", flush=True)  # noqa: T201
+    print("Unless learners have containers, they are root, like you. See Security in hosting.md.", flush=True)  # noqa: T201
 
 if school_sign_in.exists():  # It chooses another of JupyterHub's authenticators, and names the teachers.
     load_subconfig(str(school_sign_in))  # noqa: F821

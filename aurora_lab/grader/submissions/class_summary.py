@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from aurora_lab.grader.counting import format_points
 from aurora_lab.grader.grade import Result
+from aurora_lab.grader.items import BY_CHECKPOINT
 from aurora_lab.grader.report import exercise_title, format_table, name_sort_key
 from aurora_lab.grader.submissions.assignments import Assignment, Assignments
 from aurora_lab.grader.submissions.grade_store import is_same_file
@@ -118,7 +119,7 @@ def _format_mark(learner: Learner, assignment: Assignment) -> str:
 
 def _summarize(results: Sequence[Result]) -> MissedExercise:
     failed = [result for result in results if not result.passed]
-    wrong = [result for result in failed if result.answered]
+    wrong = [result for result in failed if result.answered and result.name != BY_CHECKPOINT]
     name, count = next(iter(Counter(result.name for result in wrong).most_common(1)), ("", 0))
     mistake = next((result.explanation or result.seen for result in wrong if result.name == name), "")
     return MissedExercise(

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from support.grader.graded_class import GradedClass
+from aurora_lab.grader.items import BY_CHECKPOINT
+from aurora_lab.grader.submissions.class_summary import _summarize
+from support.grader.graded_class import GradedClass, make_results
 
 
 @pytest.fixture
@@ -55,3 +58,9 @@ def test_file_in_two_downloads_counts_once(graded_class: GradedClass) -> None:
         graded_class.submit(f"{download}/ann_11_901_work.ipynb", 5, content="the same")
     graded_class.submit("friday/bo_12_902_work.ipynb", 6)
     assert "Most missed: 00.6 A title (1 of 2)." in graded_class.grade().output
+
+
+def test_filled_in_answer_is_not_answered_and_no_common_mistake() -> None:
+    result = make_results("00", 0, answer="x = 1")[0]
+    missed = _summarize([result, *[replace(result, name=BY_CHECKPOINT, explanation="Filled in.")] * 2])
+    assert (missed.wrong, missed.unanswered, missed.common_mistake) == (1, 2, "1×: why")
