@@ -671,6 +671,9 @@ class Lab(LabHelpers, MySqlHelpers):
             why = f"Replace the `...` in {' and '.join(blanks)} with your answer."
         if why:
             rows.append(("Why", why))
+        if standing and standing.skipped_line:
+            advice = f"The cell above with `{standing.skipped_line}` hasn't run. Go on from there."
+            rows.insert(0, ("Skipped", advice))
         rows += outage_rows(
             self._home, verdict.get("databases"), self._intended_faults(exercise), record.lesson
         )

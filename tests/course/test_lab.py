@@ -169,6 +169,13 @@ def test_solved_exercise_does_not_turn_red_because_of_later_cells(notebook, stan
     assert notebook.lab.check("99.1").title == f"99.1 One: {outcome}"
 
 
+def test_red_card_leads_with_a_given_cell_that_was_skipped(notebook, standing):
+    standing(has_gap=True, skipped_line="orders = take(200)")
+    notebook.variables["x"] = 4
+    label, text = notebook.lab.check("99.1").rows[0]
+    assert (label, "`orders = take(200)`" in text) == ("Skipped", True)
+
+
 def test_card_of_an_answer_that_stopped_does_not_add_that_its_result_is_missing(notebook, monkeypatch):
     notebook.lab.exercises("99")
     verdict = {"passed": False, "name": "no-answer", "seen": "Nothing.", "expected": "A result."}

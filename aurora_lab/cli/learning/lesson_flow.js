@@ -296,7 +296,9 @@ export class LessonFlow {
   markUndone({ cells, cards }) {
     for (const cell of this.#notebook.widgets) {
       const data = isCheck(cell) && cards[markOf(cell).exercise];
-      if (!(data || cells.includes(cell.model.id)) || !cell.model.executionCount || isRunning(cell)) continue;
+      // A given cell has no count if it ran in another copy of the notebook, or in a setup.
+      const hasRun = cell.model.executionCount || (markOf(cell).role === "given" && !this.#hidden.has(cell));
+      if (!(data || cells.includes(cell.model.id)) || !hasRun || isRunning(cell)) continue;
       this.#undone.set(cell, cell.model.executionCount);
       if (!data) continue;
       cell.model.outputs.clear();

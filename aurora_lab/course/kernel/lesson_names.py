@@ -92,7 +92,7 @@ def taken_card(lesson: str, taken: Sequence[Holding]) -> Card:
         text = f"Run `{call}` in a new cell. The lesson may then change and delete it."
         rows.append(("If you made it for this lesson", text))
     if users:
-        text = "Rename or delete each of them in the console or a terminal. Renaming keeps the data."
+        text = "Rename or delete it in the console or a terminal. Renaming keeps the data."
         rows.append(("If it is your own work", text))
     return Card(Status.INFO, f"Lesson {lesson} needs a name that is taken. Nothing was changed.", tuple(rows))
 

@@ -29,6 +29,8 @@ class Standing:
     """Whether a later cell has changed the region, or one of the check's variables."""
     has_gap: bool = False
     """Whether a cell above the answer hasn't run, or an earlier answer has failed its check."""
+    skipped_line: str = ""
+    """If the first cell above the answer that hasn't run is a given one, its first line."""
 
 
 def find_standing(
@@ -46,6 +48,12 @@ def find_standing(
     # A replay has run the cells above the first one that the learner ran.
     start = 0 if real == runs else min((cell.index for cell in ran.values()), default=answers[0].index)
     begun = {cell.section for cell in (*ran.values(), *answers)}
+    skipped = [
+        cell
+        for cell in missing
+        if start <= cell.index < answers[0].index
+        and (cell.section in begun or not is_optional_heading(cell.section))
+    ]
     entries = LessonRecord(home, cells.lesson).entries()
     earlier = [
         entries.get(cell.exercise, {}) for cell in ran.values() if cell.role == "answer" and cell not in own
@@ -64,12 +72,14 @@ def find_standing(
             for run in real
         ),
         has_gap=any(entry.get("last", {}).get("at", "") > entry.get("last_passed", "") for entry in earlier)
-        or any(
-            start <= cell.index < answers[0].index
-            and (cell.section in begun or not is_optional_heading(cell.section))
-            for cell in missing
-        ),
+        or bool(skipped),
+        # Below a skipped answer, running a given cell wouldn't be enough.
+        skipped_line=_quote_line(skipped[0].source) if skipped and skipped[0].role == "given" else "",
     )
+
+
+def _quote_line(source: str) -> str:
+    return source.strip().removeprefix("%%bash\n").partition("\n")[0]
 
 
 def list_exercises_ahead(home: Home, cells: LessonCells, runs: Sequence[CellRun]) -> list[str]:

@@ -104,7 +104,10 @@ def test_standing_follows_the_journal_and_the_saved_file(editor):
         return replace(find_cell_runner(editor.kernel.shell).find_standing(exercise, ["x"]), answered_at="")
 
     editor.run("answer-93-1", CREATE)
-    assert (standing("93.1"), standing("93.2")) == (Standing(), Standing(has_gap=True))
+    assert (standing("93.1"), standing("93.2")) == (
+        Standing(),
+        Standing(has_gap=True, skipped_line="given_2 = 1"),
+    )
     editor.run("given-2")
     assert standing("93.1") == standing("93.2") == Standing()
     for source in ("x = 1", insert("a")):

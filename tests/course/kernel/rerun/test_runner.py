@@ -297,7 +297,7 @@ def test_copy_that_does_not_fit_leaves_nothing_behind_and_evicts_other_lessons_f
     assert (size("91"), size("92")) == (0, 1001)
     assert "won't be able to undo this cell. A copy" in other.run("3", "lab.insert('other', 'z')")
     assert size("92") == 1001
-    assert "can't undo this cell's last run" in other.run("3", "lab.insert('other', 'z')")
+    assert "can't go back to before this cell" in other.run("3", "lab.insert('other', 'z')")
 
 
 @pytest.mark.usefixtures("in_process_kernels")
