@@ -99,6 +99,7 @@ MISTAKES_WITHOUT_RETRY = ("not-available", "database-refused", REGION_GONE, CHEC
 """With these mistakes, the check couldn't judge the answer, so the answer may need no correction."""
 IMPORTED_MODULE = re.compile(r"^import (\w+)$", re.MULTILINE)
 PASSED_ANYWAY_NOTICE = "The check passed anyway, because it looks at the result and not at your code."
+LOST_SESSIONS_ADVICE = 'The connections that earlier cells opened have ended. If this exercise needs them, `lab.set_up("{}")` opens them.'
 EARLIER_EDITION_NOTICE = (
     "The lesson has changed since you got this notebook, so this hint may use other names."
 )
@@ -681,7 +682,9 @@ class Lab(LabHelpers, MySqlHelpers):
             rows.append(
                 ("", "This kernel doesn't have the lesson's definitions. `lab.resume()` restores them.")
             )
-        if mistake != REGION_GONE and self._is_out_of_order(record, exercise, standing):
+        if (runner := _find_runner()) and runner.has_lost_sessions():
+            rows.insert(0, ("Connections", LOST_SESSIONS_ADVICE.format(exercise)))
+        elif mistake != REGION_GONE and self._is_out_of_order(record, exercise, standing):
             offer = (
                 "If this exercise needs something that you skipped or left unsolved, or that other cells have changed, "
                 f'`lab.set_up("{exercise}")` prepares the databases for it.'

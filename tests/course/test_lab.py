@@ -128,11 +128,12 @@ def test_editor_without_undo_is_told_to_start_over_after_three_failures(
 def standing(monkeypatch):
     """Returns a function that sets what the kernel's journal says about the exercise."""
 
-    def set_standing(**fields):
+    def set_standing(*, has_lost_sessions=False, **fields):
         runner = SimpleNamespace(
             find_standing=lambda *_: Standing(**fields),
             ask_to_go_back=lambda _, title: Card(Status.INFO, title, rerun_button="Go back"),
             list_unrun=lambda _: [],
+            has_lost_sessions=lambda: has_lost_sessions,
         )
         monkeypatch.setattr(lab_module, "_find_runner", lambda: runner)
 
@@ -174,6 +175,12 @@ def test_red_card_leads_with_a_given_cell_that_was_skipped(notebook, standing):
     notebook.variables["x"] = 4
     label, text = notebook.lab.check("99.1").rows[0]
     assert (label, "`orders = take(200)`" in text) == ("Skipped", True)
+
+
+def test_red_card_offers_a_setup_if_the_lessons_connections_have_ended(notebook, standing):
+    standing(has_lost_sessions=True)
+    notebook.variables["x"] = 4
+    assert 'lab.set_up("99.1")' in notebook.lab.check("99.1").rows[0][1]
 
 
 def test_card_of_an_answer_that_stopped_does_not_add_that_its_result_is_missing(notebook, monkeypatch):

@@ -7,6 +7,7 @@ The learner's progress, answers, predictions and hints are preserved.
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
+from dataclasses import replace
 from pathlib import Path
 
 from aurora_lab.common.home import Home
@@ -19,6 +20,13 @@ from aurora_lab.course.formats.cell_roles import ANSWER, place_cells
 from aurora_lab.course.formats.notebooks import NotebookError
 from aurora_lab.course.kernel.kernel_runner import KernelRunner
 from aurora_lab.course.places import CourseError
+from aurora_lab.course.records.run_journal import read_journal, write_journal
+
+ASSERT_NO_SESSIONS = """
+import os
+from aurora_lab.course.kernel.rerun.kernel_state import open_sessions
+assert not open_sessions({int(os.environ["PGPORT"])})
+"""
 
 
 def run_lesson_setup(lesson: Lesson, runner: KernelRunner) -> None:
@@ -38,7 +46,8 @@ def replay_in_new_kernel(
 ) -> None:
     """Run the cells in a kernel that ends with them. Raises CourseError and OSError."""
     output: list[str] = []
-    runner = KernelRunner(folder, environment, replay.exercise.partition(".")[0], output.append)
+    lesson = replay.exercise.partition(".")[0]
+    runner = KernelRunner(folder, environment, lesson, output.append)
 
     def execute(code: str) -> str:
         if runner.run(code):
@@ -49,6 +58,11 @@ def replay_in_new_kernel(
 
     try:
         errors = run_replay(replay, home, folder, execute, report)
+        if not runner.run(ASSERT_NO_SESSIONS):
+            # They end with this kernel, so the learner's has to know that they are missing.
+            write_journal(
+                home, lesson, [replace(run, opens_sessions=True) for run in read_journal(home, lesson)]
+            )
     finally:
         runner.close()
     report_errors(errors, report)

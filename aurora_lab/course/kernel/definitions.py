@@ -13,7 +13,7 @@ Namespace = dict[str, Any]
 
 READ_ONLY_CALLS = re.compile(
     r"boto3\.client|os\.environ\.(update|get)|lab\.(cluster|minute|dns_ttl)|re\.compile|json\.loads|ConnectionPool|create_engine"
-    r"|[\w.\[\]()'\"]+\.(describe_\w+|list_\w+|describe|about|instances|get|get_cluster|proxy|create_proxy|wait_for_proxy|generate_db_auth_token|get_secret_value|items|keys|values|split|strip|lower|upper|join|format)"
+    r"|[\w.\[\]()'\"-]+\.(describe_\w+|list_\w+|describe|about|instances|get|get_cluster|proxy|create_proxy|wait_for_proxy|generate_db_auth_token|get_secret_value|items|keys|values|split|strip|removeprefix|lower|upper|join|format)"
     r"|str|int|float|bool|list|dict|set|tuple|sorted|len|range|max|min|sum|zip|enumerate|round|abs|next|iter"
     r"|Counter|datetime|timedelta|Path|partial|Fraction|\w+Scenario"
 )

@@ -479,7 +479,7 @@ def format_volume_remarks(cluster: LiveState) -> list[str]:
     is_clone = cluster.get("is_clone") and "deployment" not in cluster  # Green does get blue's changes.
     remarks = {
         f"✗ {failed} of {AURORA_QUORUM.copies} storage nodes down": failed,
-        "✗ unreadable: its encryption key is not available": has_lost_key(cluster),
+        "✗ unreadable": has_lost_key(cluster),
         "a clone: it shares the pages that neither side has changed": is_clone,
     }
     return [remark for remark, applies in remarks.items() if applies]

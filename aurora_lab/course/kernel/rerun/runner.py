@@ -16,6 +16,7 @@ from datetime import datetime
 from typing import Any
 
 import psutil
+from botocore.exceptions import BotoCoreError, ClientError
 from IPython.core.error import InputRejected
 
 from aurora_lab.common.changes import Holding, Preview
@@ -219,9 +220,13 @@ class CellRunner:
 
     def has_lost_state(self) -> bool:
         """Return whether this kernel can't go on from the journal: it is empty, or its cells' sessions have ended."""
+        return not self._history.read() or self.has_lost_sessions()
+
+    def has_lost_sessions(self) -> bool:
+        """Return whether cells have left connections open, and this kernel has none."""
         runs = self._history.read()
         sessions = [run.opens_sessions for run in runs if run.opens_sessions or run.closes_sessions]
-        return not runs or (any(sessions[-1:]) and not self._history.open_sessions())
+        return any(sessions[-1:]) and not self._history.open_sessions()
 
     def _is_experiment(self, cell: LessonCell) -> bool:
         """Return whether an added cell is new above work that is done."""
@@ -354,7 +359,7 @@ class CellRunner:
             self._show_progress("Undoing the last run ...")
         try:
             kept, start = self._history.roll_back(runs, first, target, preview)
-        except RegionError as error:
+        except (RegionError, BotoCoreError, ClientError) as error:  # A scenario's hooks call the AWS API.
             # The journal stays as it is, so the next run tries again.
             self._refusal = Refusal(messages.not_undone_card(cell, f"{error} Run this cell again."))
             return

@@ -6,8 +6,11 @@ the saved notebook a point for each green card.
 
 from __future__ import annotations
 
+import os
 import random
 import re
+import subprocess
+import sys
 from contextlib import closing
 
 import pytest
@@ -172,3 +175,21 @@ def test_new_kernel_has_the_definitions_of_the_cells_that_a_setup_ran():
             kernel.restart()
             assert not kernel.answer("00.4").error
             assert ": passed" in kernel.check("00.4")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("exercise", "has_sessions"), [("03.2", False), ("17.4", True)])
+def test_card_after_a_checkpoint_says_whether_connections_are_missing(exercise, has_sessions):
+    with start_learner_kernel(exercise[:2]) as kernel:
+        command = [sys.executable, "-m", "aurora_lab.cli", "checkpoint", exercise, "--yes"]
+        environment = {
+            **os.environ,
+            "AURORA_LAB_HOME": str(kernel.region.home.folder),
+            "AURORA_LAB_WORKSPACE": str(kernel.folder / "other"),
+        }
+        subprocess.run(command, env=environment, check=True)
+        kernel.restart()
+        assert not kernel.answer(exercise, "print(rds)" if has_sessions else "print(host)").error
+        for cell_id in kernel.cells_before_check(exercise):
+            kernel.run(kernel.solutions[cell_id], cell_id)
+        assert ("connections that earlier cells opened" in kernel.check(exercise)) is has_sessions
