@@ -99,7 +99,10 @@ MISTAKES_WITHOUT_RETRY = ("not-available", "database-refused", REGION_GONE, CHEC
 """With these mistakes, the check couldn't judge the answer, so the answer may need no correction."""
 IMPORTED_MODULE = re.compile(r"^import (\w+)$", re.MULTILINE)
 PASSED_ANYWAY_NOTICE = "The check passed anyway, because it looks at the result and not at your code."
-LOST_SESSIONS_ADVICE = 'The connections that earlier cells opened have ended. If this exercise needs them, `lab.set_up("{}")` opens them.'
+LOST_SESSIONS_ADVICE = (
+    "The connections that earlier cells opened have ended. If this exercise needs them, "
+    '`lab.set_up("{}")` opens them.'
+)
 EARLIER_EDITION_NOTICE = (
     "The lesson has changed since you got this notebook, so this hint may use other names."
 )
@@ -180,8 +183,9 @@ class Lab(LabHelpers, MySqlHelpers):
         title = f"{exercise} {metadata['title']}: {'solved earlier' if last_passed else 'not checked'}"
         if runner and standing.is_overtaken and (standing.is_edited or last_passed <= standing.answered_at):
             return runner.ask_to_go_back(exercise, title)
-        if standing.is_edited or (standing.is_unfinished and not standing.is_overtaken):
-            return build_not_run_card(title, is_edited=standing.is_edited)
+        lacks_cell = (standing.is_unfinished or standing.skipped_line) and not standing.is_overtaken
+        if standing.is_edited or lacks_cell:
+            return build_not_run_card(title, is_edited=standing.is_edited, skipped_line=standing.skipped_line)
         record.record_evidence(exercise, self._collect_evidence(metadata))
         if is_being_graded(self._home):  # The request raises unless the check passes.
             self._checker.request(op="check", exercise=exercise)
@@ -631,7 +635,8 @@ class Lab(LabHelpers, MySqlHelpers):
         matching = (entry for entry in catalog if entry.number == lesson)
         known = tuple(name for name in self._metadata if name.startswith(f"{lesson}."))
         entry = next(matching, None) or CatalogEntry(lesson, "", 0, known, Path())
-        runner = _find_runner()
+        # Running what a setup has solved undoes nothing.
+        runner = None if ReplayRecord(self._home).has_solved(exercise) else _find_runner()
         return format_lesson_progress(
             entry,
             progress.solved_exercises(),
@@ -672,9 +677,6 @@ class Lab(LabHelpers, MySqlHelpers):
             why = f"Replace the `...` in {' and '.join(blanks)} with your answer."
         if why:
             rows.append(("Why", why))
-        if standing and standing.skipped_line:
-            advice = f"The cell above with `{standing.skipped_line}` hasn't run. Go on from there."
-            rows.insert(0, ("Skipped", advice))
         rows += outage_rows(
             self._home, verdict.get("databases"), self._intended_faults(exercise), record.lesson
         )

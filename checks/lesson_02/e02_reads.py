@@ -80,6 +80,10 @@ def check_readable_instances(region: RegionView, evidence: Evidence) -> Passed:
             "An AZ that has none of the shop's other servers.",
             "The replica belongs in an AZ that rds-shop doesn't use. Correct `AvailabilityZone`.",
         )
+    if not primary["MultiAZ"]:
+        raise Mistake(
+            "no-standby", f"`{PRIMARY}` has no standby.", "Three servers to count.", "Solve 02.1 first."
+        )
     since = replica["InstanceCreateTime"]
     hosts = {
         PRIMARY: primary["Endpoint"]["Address"],

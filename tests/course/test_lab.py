@@ -151,7 +151,12 @@ def test_red_card_has_the_finding_the_reason_and_the_hint(notebook, standing):
 @pytest.mark.parametrize("x", [3, 4])
 @pytest.mark.parametrize(
     ("field", "advice"),
-    [("is_edited", "Run my answer"), ("is_unfinished", "hasn't run"), ("is_overtaken", "Go back")],
+    [
+        ("is_edited", "Run my answer"),
+        ("is_unfinished", "hasn't run"),
+        ("skipped_line", "cell above"),
+        ("is_overtaken", "Go back"),
+    ],
 )
 def test_check_neither_passes_nor_blames_an_answer_out_of_order(notebook, standing, *, x, field, advice):
     standing(**{field: True})
@@ -168,13 +173,6 @@ def test_solved_exercise_does_not_turn_red_because_of_later_cells(notebook, stan
     standing(is_overtaken=True)
     notebook.variables["x"] = x
     assert notebook.lab.check("99.1").title == f"99.1 One: {outcome}"
-
-
-def test_red_card_leads_with_a_given_cell_that_was_skipped(notebook, standing):
-    standing(has_gap=True, skipped_line="orders = take(200)")
-    notebook.variables["x"] = 4
-    label, text = notebook.lab.check("99.1").rows[0]
-    assert (label, "`orders = take(200)`" in text) == ("Skipped", True)
 
 
 def test_red_card_offers_a_setup_if_the_lessons_connections_have_ended(notebook, standing):

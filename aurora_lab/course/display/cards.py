@@ -165,12 +165,14 @@ def build_undone_card(exercise: str, title: str) -> Card:
     )
 
 
-def build_not_run_card(title: str, *, is_edited: bool) -> Card:
-    """Return the card of a check whose answer has been edited, or else still needs the given cell below it."""
+def build_not_run_card(title: str, *, is_edited: bool, skipped_line: str = "") -> Card:
+    """Return the card of a check whose answer has been edited, or else needs a given cell above or below it."""
     if is_edited:
         advice = "You have edited your answer since it ran. Run it again."
         return Card(Status.INFO, title, (("", advice),), rerun_button="Run my answer")
     advice = "The cell between your answer and this check hasn't run since your answer did. Run it first."
+    if skipped_line:
+        advice = f"The cell above with `{skipped_line}` hasn't run. Run it, and go on from there."
     return Card(Status.INFO, title, (("", advice),))
 
 

@@ -124,7 +124,7 @@ def not_undone_card(cell: LessonCell, reason: str) -> Card:
     advice = (
         f' `lab.set_up("{cell.exercise}")` rebuilds the exercise\'s starting point.' if cell.exercise else ""
     )
-    return notice(f"The lab can't go back to before this cell. {reason}{advice}")
+    return notice(f"The lab couldn't undo anything. {reason}{advice}")
 
 
 def explain_kept(item: Change) -> str:

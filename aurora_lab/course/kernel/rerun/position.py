@@ -30,7 +30,7 @@ class Standing:
     has_gap: bool = False
     """Whether a cell above the answer hasn't run, or an earlier answer has failed its check."""
     skipped_line: str = ""
-    """If the first cell above the answer that hasn't run is a given one, its first line."""
+    """The first line of a given cell that leads up to the answer, and that the learner has skipped."""
 
 
 def find_standing(
@@ -54,6 +54,11 @@ def find_standing(
         if start <= cell.index < answers[0].index
         and (cell.section in begun or not is_optional_heading(cell.section))
     ]
+    # A setup may have run any cell above the journal's first.
+    first = min((cell.index for cell in ran.values()), default=answers[0].index)
+    own_skipped = [
+        cell for cell in skipped if cell in own and cell.section == answers[0].section and cell.index > first
+    ]
     entries = LessonRecord(home, cells.lesson).entries()
     earlier = [
         entries.get(cell.exercise, {}) for cell in ran.values() if cell.role == "answer" and cell not in own
@@ -73,8 +78,7 @@ def find_standing(
         ),
         has_gap=any(entry.get("last", {}).get("at", "") > entry.get("last_passed", "") for entry in earlier)
         or bool(skipped),
-        # Below a skipped answer, running a given cell wouldn't be enough.
-        skipped_line=_quote_line(skipped[0].source) if skipped and skipped[0].role == "given" else "",
+        skipped_line=_quote_line(own_skipped[0].source) if answered and own_skipped else "",
     )
 
 

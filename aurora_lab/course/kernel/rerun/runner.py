@@ -320,7 +320,9 @@ class CellRunner:
                     messages.undone_card(Preview(), later, has_later_runs=True, repeats_above=False)
                 )
             self._history.undo_variables(undone)
-            self._forget(undone)
+            self._history.supersede(undone)
+            if action is Action.UNDO_VARIABLES:
+                self._mark_runs_undone(undone)
             self._begin(cell, source, runs[:first])
         elif action is Action.RUN_IN_PLACE:
             self._history.resume([run for run in runs if run.cell_id != cell.id])
@@ -346,8 +348,7 @@ class CellRunner:
             self._show_status(notice(messages.CORRECTED))
         return self._correction is not None
 
-    def _forget(self, undone: Sequence[CellRun]) -> None:
-        self._history.supersede(undone)
+    def _mark_runs_undone(self, undone: Sequence[CellRun]) -> None:
         self.mark_undone([self.cells.cells[run.cell_id] for run in undone if run.role != REPLAY_ROLE])
 
     def _roll_back(  # noqa: PLR0917
@@ -365,7 +366,8 @@ class CellRunner:
             return
         if preview.losses:
             forget_calls_since(self._home, int(runs[target].start) / 1e9)
-        self._forget(runs[first:])
+        self._history.supersede(runs[first:])
+        self._mark_runs_undone(runs[first:])
         later = _list_later_exercises(cell, runs[first:])
         if preview.changes or preview.kept or preview.losses or had_load or later:
             has_later_runs = any(run.cell_id != cell.id for run in runs[first:])

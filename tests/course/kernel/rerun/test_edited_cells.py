@@ -98,6 +98,13 @@ def test_deleted_line_that_a_skipped_given_cell_also_has_is_no_split(lab, editor
     assert lab.rows("shop") == ["b"]
 
 
+def test_given_cell_that_an_answer_has_skipped_is_named(editor):
+    editor.run("answer-93-1", CREATE)
+    editor.run("answer-93-2", insert("a"))
+    editor.kernel.run("a-check", "pass")
+    assert find_cell_runner(editor.kernel.shell).find_standing("93.2", []).skipped_line == "given_2 = 1"
+
+
 def test_standing_follows_the_journal_and_the_saved_file(editor):
     def standing(exercise):
         editor.kernel.run("a-check", "pass")
@@ -106,7 +113,7 @@ def test_standing_follows_the_journal_and_the_saved_file(editor):
     editor.run("answer-93-1", CREATE)
     assert (standing("93.1"), standing("93.2")) == (
         Standing(),
-        Standing(has_gap=True, skipped_line="given_2 = 1"),
+        Standing(has_gap=True),
     )
     editor.run("given-2")
     assert standing("93.1") == standing("93.2") == Standing()

@@ -297,7 +297,7 @@ def test_copy_that_does_not_fit_leaves_nothing_behind_and_evicts_other_lessons_f
     assert (size("91"), size("92")) == (0, 1001)
     assert "won't be able to undo this cell. A copy" in other.run("3", "lab.insert('other', 'z')")
     assert size("92") == 1001
-    assert "can't go back to before this cell" in other.run("3", "lab.insert('other', 'z')")
+    assert "couldn't undo anything" in other.run("3", "lab.insert('other', 'z')")
 
 
 @pytest.mark.usefixtures("in_process_kernels")
@@ -408,7 +408,7 @@ def test_cluster_that_outlived_an_undo_is_not_removed_unasked(lab, kernel, monke
         patch.setattr(storage.LessonStorage, "write_copy", lambda *_: None)
         kernel.run("2", CREATE)
     lab.insert("shop", "mine")
-    assert "can't undo" in kernel.run("2", "pass")
+    assert "couldn't undo" in kernel.run("2", "pass")
     assert "You would lose: anything that you wrote to the cluster `shop`" in kernel.run(
         "1", "lab.create_group('g')"
     )

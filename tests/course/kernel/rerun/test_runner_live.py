@@ -52,7 +52,7 @@ def test_going_back_asks_first_and_leaves_other_clusters_alone(kernel):
     assert instance_names(kernel) == []
     assert rds.describe_db_clusters(DBClusterIdentifier="mine")["DBClusters"][0]["Status"] == "available"
     assert not kernel.answer("00.3").error
-    assert ": passed" in kernel.check("00.3")
+    assert "The cell above with `cluster = " in kernel.check("00.3")  # That one was undone, too.
 
 
 def test_answer_runs_again_after_kernel_restart_and_added_cell_gets_the_apis_error(kernel):
