@@ -213,7 +213,9 @@ class ExerciseItem(_GradedItem):
         outcome = self.notebook.judge(self)
         if outcome.verdict.passed and self.filled_in:
             seen = "A checkpoint filled in this answer."
-            expected = "An answer that you wrote yourself."
+            expected = (
+                "An answer that you wrote yourself. If yours is in another cell, empty the filled-in one."
+            )
             outcome = replace(
                 outcome, verdict=Verdict(self.exercise.id, False, BY_CHECKPOINT, seen, expected)
             )
