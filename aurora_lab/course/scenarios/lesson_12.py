@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import boto3
+import boto3  # type: ignore[import-untyped]
 
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.base import Scenario

@@ -86,8 +86,8 @@ def open_browser(hub):
         def open_page():
             context = browser.new_context(viewport={"width": 1400, "height": 1600})
             context.add_init_script(RELOAD_IF_A_SCRIPT_IS_DROPPED)
+            context.set_default_timeout(TIMEOUT_SECONDS * 1000)
             page = context.new_page()
-            page.set_default_timeout(TIMEOUT_SECONDS * 1000)
             page.goto(hub.url)
             return page
 

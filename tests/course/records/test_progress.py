@@ -102,5 +102,5 @@ def test_catalog_lists_unreadable_notebook_without_exercises(tmp_path: Path) -> 
 
 def test_catalog_has_title_minutes_and_exercises_of_real_lesson() -> None:
     entry = next(entry for entry in read_catalog(find_places().lessons) if entry.number == "05")
-    assert (entry.title, entry.minutes) == ("Hands-on with psql", 60)
+    assert (entry.title, entry.minutes) == ("Hands-on with psql", 70)
     assert entry.exercises == tuple(f"05.{number}" for number in (*range(1, 10), 11, 10, *range(12, 17)))
