@@ -131,6 +131,8 @@ def test_two_learners_keep_their_own_theme_and_tabs_also_after_a_restart() -> No
                 assert_only_own_theme_and_tabs(page, name)
                 page.close()
         with run_hub(folder) as hub:
-            for name in CHOICES:
-                assert_only_own_theme_and_tabs(submit_login(browser, hub, name, password), name)
+            for name, closed in pages.items():
+                page = closed.context.new_page()  # The name belongs to this browser.
+                page.goto(hub.url)
+                assert_only_own_theme_and_tabs(page, name)
         browser.close()
