@@ -34,7 +34,7 @@ _SET_TIME_ZONE = "\"set timezone to 'Europe/Dublin'\""
     wrong={
         "not-shared": Wrong(
             f'START = {_SET_TIME_ZONE}\nclients.run_clients(PROXY, START, "shared")\n',
-            "The proxy still reserves a connection for each client. Its log says why.",
+            "If the proxy reserves a connection for a client, its log says why.",
         ),
         "no-visit": Wrong(
             f"""
