@@ -36,6 +36,7 @@ from aurora_lab.emulator.controlplane.savepoints.rollback import MountFinder, Ro
 from aurora_lab.emulator.controlplane.savepoints.storage import Copy, LessonStorage, Mark, Savepoint, Storage
 from aurora_lab.emulator.controlplane.savepoints.summary import (
     Summary,
+    find_primaries,
     find_writable,
     list_changes,
     list_phases,
@@ -276,7 +277,7 @@ class LessonSavepoints:
         return Mark(read_positions(self._first_region, resources), settings.read_settings(self._first_region))
 
     def _export_statistics(self, resources: Sequence[Resource]) -> Iterator[tuple[str, str]]:
-        for item in find_writable(resources):
+        for item in find_primaries(resources):
             # The old writer's files must look crashed, to be rewound.
             if item.document["_lab"].get("failover"):
                 continue

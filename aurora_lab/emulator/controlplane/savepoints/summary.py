@@ -46,7 +46,7 @@ Summary = dict[str, Digest]
 
 def summarize(first_region: RegionState, resources: Sequence[Resource]) -> Summary:
     summary = {}
-    writable = {item.id for item in find_writable(resources)}
+    primaries = {item.id for item in find_primaries(resources)}
     for item in resources:
         if not item.rules.noun or item.kind == TAGS or item.document.get("SnapshotType") == "automated":
             continue
@@ -57,7 +57,7 @@ def summarize(first_region: RegionState, resources: Sequence[Resource]) -> Summa
             item.name,
             item.region,
             _read_revision(first_region, item.id),
-            _data_version(plane) if plane and item.id in writable else "",
+            _data_version(plane) if plane and item.id in primaries else "",
             json.dumps(plane.nodes.faults(), sort_keys=True) if plane else "",
             _read_revision(first_region, f"{item.region} {TAGS} {item.document.get(item.rules.arn_field)}"),
             (plane and plane.running_writer()) or "",
@@ -100,13 +100,8 @@ def list_phases(summary: Summary) -> set[str]:
     return {f"{key} {digest.phase}" for key, digest in summary.items() if digest.phase}
 
 
-def find_writable(resources: Sequence[Resource]) -> list[Resource]:
-    """Return the databases that get their writes from clients, and not from another database."""
-    green = {
-        item.document["_lab"]["green"]
-        for item in resources
-        if item.kind == BLUE_GREEN and not _is_switched(item)
-    }
+def find_primaries(resources: Sequence[Resource]) -> list[Resource]:
+    """Return the databases that SQL can change. A green cluster is one: it allows maintenance, such as ANALYZE."""
 
     def is_replica(item: Resource) -> bool:
         private = item.document["_lab"]
@@ -115,9 +110,17 @@ def find_writable(resources: Sequence[Resource]) -> list[Resource]:
         )
         return bool(has_primary or item.document.get("ReadReplicaSourceDBInstanceIdentifier"))
 
-    return [
-        item for item in resources if item.plane_id and item.plane_id not in green and not is_replica(item)
-    ]
+    return [item for item in resources if item.plane_id and not is_replica(item)]
+
+
+def find_writable(resources: Sequence[Resource]) -> list[Resource]:
+    """Return the databases that get their rows from clients, and not from another database."""
+    green = {
+        item.document["_lab"]["green"]
+        for item in resources
+        if item.kind == BLUE_GREEN and not _is_switched(item)
+    }
+    return [item for item in find_primaries(resources) if item.plane_id not in green]
 
 
 def read_positions(first_region: RegionState, resources: Sequence[Resource]) -> dict[str, str]:
