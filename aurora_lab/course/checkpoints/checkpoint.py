@@ -25,7 +25,7 @@ from aurora_lab.course.records.run_journal import read_journal, write_journal
 ASSERT_NO_SESSIONS = """
 import os
 from aurora_lab.course.kernel.rerun.kernel_state import open_sessions
-assert not open_sessions({int(os.environ["PGPORT"])})
+assert not open_sessions(int(os.environ["PGPORT"]))
 """
 
 
@@ -59,7 +59,8 @@ def replay_in_new_kernel(
     try:
         errors = run_replay(replay, home, folder, execute, report)
         if not runner.run(ASSERT_NO_SESSIONS):
-            # They end with this kernel, so the learner's has to know that they are missing.
+            # They end with this kernel, so the learner's has to know that they are missing. If the probe
+            # failed for another reason, the only cost is that the learner's kernel repeats some cells.
             write_journal(
                 home, lesson, [replace(run, opens_sessions=True) for run in read_journal(home, lesson)]
             )

@@ -30,8 +30,6 @@ from aurora_lab.course.records.run_journal import (
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 
-MYSQL_PORT = 3306
-
 
 @dataclass(slots=True)
 class ActiveRun:
@@ -286,4 +284,4 @@ class History:
 
     def open_sessions(self) -> set[int]:
         info = self._home.info()
-        return kernel_state.open_sessions({info.port, MYSQL_PORT} if info else ())
+        return kernel_state.open_sessions(info.port) if info else set()

@@ -7,7 +7,7 @@ import gc
 import os
 import pickle
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import date, timedelta
@@ -21,6 +21,7 @@ from aurora_lab.course.kernel.definitions import Namespace
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.testing.temporary_region import ConnectParams
 
+MYSQL_PORT = 3306
 MAX_VALUE_BYTES = 200_000
 CONTAINERS = (list, dict, set)
 SCALARS = (type(None), bool, int, float, str, bytes, Decimal, date, timedelta)
@@ -165,9 +166,9 @@ def is_open(connection: Any) -> bool:
     return bool(getattr(connection, "open", True)) and getattr(connection, "closed", False) is not True
 
 
-def open_sessions(ports: Iterable[int]) -> set[int]:
-    """Return the local ports of this process's open connections to one of `ports`."""
-    wanted = set(ports)
+def open_sessions(port: int) -> set[int]:
+    """Return the local ports of this process's open connections to the region's `port`, or to MySQL's."""
+    wanted = {port, MYSQL_PORT}
 
     def find() -> set[int]:
         connections = psutil.Process().net_connections("tcp")

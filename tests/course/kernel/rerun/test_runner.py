@@ -6,6 +6,7 @@ import json
 import shutil
 
 import pytest
+from botocore.exceptions import EndpointConnectionError
 
 from aurora_lab.course.kernel.request_author import attributed_to
 from aurora_lab.course.kernel.rerun import history, runner
@@ -363,6 +364,18 @@ def test_resume_is_tried_again_after_a_timeout(lab, tmp_path, kernel, monkeypatc
         assert "The region didn't answer." in again.run(cell_id, "kept()")
     again.run(cell_id, "assert kept() == 7")
     assert again.error is None
+
+
+def test_undo_is_tried_again_after_an_outage_of_the_api(lab, shop, monkeypatch):
+    def refuse(*_):
+        raise EndpointConnectionError(endpoint_url="rds.test")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(history.History, "roll_back", refuse)
+        assert "Run this cell again." in shop.run("2", "lab.insert('shop', 'b')")
+    assert lab.rows("shop") == ["a"]
+    shop.run("2", "lab.insert('shop', 'b')")
+    assert lab.rows("shop") == ["b"]
 
 
 def test_vs_code_names_a_cell_by_its_metadata_and_a_pasted_copy_is_the_learners(lab, kernel):
