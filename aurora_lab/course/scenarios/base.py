@@ -6,9 +6,16 @@ from typing import Any
 
 import psycopg
 
+from aurora_lab.course.display.output import WithoutTraceback
 from aurora_lab.course.display.rows import Row
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.waiting import ProgressProbe, cluster_progress_probe
+
+
+class ScenarioError(WithoutTraceback, Exception):
+    """The scenario can't run with these arguments or in this state. The message says what to do."""
+
+    heading = "Not now"
 
 
 class Scenario:

@@ -17,8 +17,9 @@ from botocore.exceptions import ClientError
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.common.timeouts import wait_until
 from aurora_lab.common.type_aliases import Document
-from aurora_lab.course.display.output import WithoutTraceback, print_line
+from aurora_lab.course.display.output import print_line
 from aurora_lab.course.display.rows import Row
+from aurora_lab.course.scenarios.base import ScenarioError
 from aurora_lab.course.scenarios.cluster import QUERY_RETRY_SECONDS, LabCluster
 from aurora_lab.course.scenarios.faults import inject_fault
 from aurora_lab.course.scenarios.waiting import query_with_retry
@@ -46,12 +47,6 @@ MAX_COLUMNS = 80
 # never reach the other Region.
 SATURDAY_SALES = 30
 UNREPLICATED_SALES = 8
-
-
-class ScenarioError(WithoutTraceback, Exception):
-    """The scenario can't run with these arguments or in this state. The message says what to do."""
-
-    heading = "Not now"
 
 
 class GlobalShopScenario:

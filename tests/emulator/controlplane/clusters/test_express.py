@@ -75,6 +75,19 @@ def test_settings_that_can_be_chosen_are_applied(fake_region: FakeRegion) -> Non
     assert cluster["ServerlessV2ScalingConfiguration"] == capacity
 
 
+def test_capacity_can_be_corrected_afterwards(fake_region: FakeRegion) -> None:
+    fake_region.rds("CreateDBCluster", **EXPRESS)
+    fake_region.wait_for_status("shop")
+    capacity = {"MinCapacity": 0, "MaxCapacity": 2}
+    cluster = fake_region.rds(
+        "ModifyDBCluster",
+        DBClusterIdentifier="shop",
+        ApplyImmediately=True,
+        ServerlessV2ScalingConfiguration=capacity,
+    )["DBCluster"]
+    assert capacity.items() <= cluster["ServerlessV2ScalingConfiguration"].items()
+
+
 def test_contradicting_parameters_are_refused_and_create_nothing(fake_region: FakeRegion) -> None:
     for params, message in REFUSED_PARAMS:
         with pytest.raises(AwsError, match=f"InvalidParameterCombination: .*{message}"):

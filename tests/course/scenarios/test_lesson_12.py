@@ -1,0 +1,16 @@
+"""Tests lesson 12's scenario on a fake cluster."""
+
+from __future__ import annotations
+
+import pytest
+
+from aurora_lab.course.scenarios.base import ScenarioError
+from aurora_lab.course.scenarios.lesson_12 import LibraryScenario
+
+pytestmark = pytest.mark.extended
+
+
+@pytest.mark.parametrize("fields", [{}, {"KmsKeyId": "arn:aws:kms:us-west-2:123456789012:alias/aws/rds"}])
+def test_monday_needs_a_customer_managed_key(fakes, fields):
+    with pytest.raises(ScenarioError, match=r"12\.6"):
+        LibraryScenario(fakes.add_cluster("library-own", **fields)).start_monday()
