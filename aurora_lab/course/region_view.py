@@ -246,6 +246,11 @@ class RegionView:
         filters = [{"Name": "group-name", "Values": [name]}]
         return _paginate(ec2, "describe_security_groups", Filters=filters)
 
+    def security_groups_by_id(self, ids: list[str]) -> list[Document]:
+        """Return the security groups with these IDs from DescribeSecurityGroups."""
+        ec2 = self._create_client("ec2", LAZY_SERVICE_TIMEOUT_SECONDS)
+        return _paginate(ec2, "describe_security_groups", GroupIds=ids) if ids else []
+
     def alarm(self, name: str) -> Document | None:
         """Return the metric alarm from CloudWatch's DescribeAlarms, or None."""
         return _first(_paginate(self._cloudwatch, "describe_alarms", AlarmNames=[name]))

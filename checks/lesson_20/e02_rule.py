@@ -2,10 +2,10 @@ from ipaddress import IPv4Network
 
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import Document, RegionView
-from aurora_lab.course.scenarios.lesson_20 import NEW_GROUPS, TRIAL_CLUSTER, VPC_RANGE
+from aurora_lab.course.scenarios.lesson_20 import TRIAL_CLUSTER, VPC_RANGE
 
 from ..common import require_available_writer, require_cluster
-from .common import find_security_group, is_blocked
+from .common import is_blocked
 
 EVERYWHERE = "0.0.0.0/0"
 
@@ -63,11 +63,13 @@ def _rule(explanation: str, port: str = "port", source: str = VPC_RANGE, from_po
     ),
 )
 def check_rule(region: RegionView, _evidence: Evidence) -> Passed:
-    """Check that the learner's group lets the shop in, but not everybody."""
+    """Check that the cluster's security groups let the shop in, but not everybody."""
     cluster = require_cluster(region, TRIAL_CLUSTER)
     require_available_writer(region, cluster)
     port = cluster["Port"]
-    rules = (find_security_group(region) or {}).get("IpPermissions", [])
+    group_ids = [group["VpcSecurityGroupId"] for group in cluster["VpcSecurityGroups"]]
+    groups = [group for group in region.security_groups_by_id(group_ids) if group["IpPermissions"]]
+    rules = [rule for group in groups for rule in group["IpPermissions"]]
     expected = "Only the database's port is open, and only to the shop's VPC."
     if not rules:
         raise Mistake(
@@ -76,7 +78,10 @@ def check_rule(region: RegionView, _evidence: Evidence) -> Passed:
             expected,
             "Go through the parts of the cluster's network. Which of them could drop a packet?",
         )
-    seen = f"`{NEW_GROUPS}` allows {'; '.join(map(_describe, rules))}."
+    seen = " ".join(
+        f"`{group['GroupName']}` allows {'; '.join(map(_describe, group['IpPermissions']))}."
+        for group in groups
+    )
     on_port = [rule for rule in rules if _covers(rule, port)]
     if not on_port:
         raise Mistake("other-port", seen, expected)

@@ -89,7 +89,16 @@ def test_second_rule_must_open_nothing_else(change: dict[str, object], mistake: 
             group | {"IpPermissions": [rule := group["IpPermissions"][0], rule | change]} for group in groups
         ]
 
-    assert replay_edited("20.2", {"security_groups(": add_rule}).name == mistake
+    assert replay_edited("20.2", {"security_groups_by_id(": add_rule}).name == mistake
+
+
+def test_rule_of_another_attached_group_passes() -> None:
+    def move_rule(groups):
+        return [groups[0] | {"IpPermissions": []}, groups[0] | {"GroupName": "clients"}]
+
+    verdict = replay_edited("20.2", {"security_groups_by_id(": move_rule})
+    assert verdict.passed
+    assert verdict.seen.startswith("`clients` allows TCP port")
 
 
 @pytest.mark.slow
