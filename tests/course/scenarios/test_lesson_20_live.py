@@ -56,7 +56,7 @@ def stored_orders(cluster: LabCluster) -> set[int]:
     return {number for (number,) in cluster.query("select id from orders") or ()}
 
 
-def create_replica(shop: ShopMoveScenario) -> None:
+def create_network(shop: ShopMoveScenario) -> None:
     old, ec2 = shop.describe_old_instance(), shop.cluster.client("ec2")
     subnets, port = old["DBSubnetGroup"], old["Endpoint"]["Port"]
     shop.cluster.rds.create_db_subnet_group(
@@ -68,14 +68,6 @@ def create_replica(shop: ShopMoveScenario) -> None:
     ec2.authorize_security_group_ingress(
         GroupId=group["GroupId"], IpProtocol="tcp", FromPort=port, ToPort=port, CidrIp=lesson_20.VPC_RANGE
     )
-    shop.cluster.rds.create_db_cluster(
-        DBClusterIdentifier=shop.cluster.name,
-        Engine="aurora-postgresql",
-        ReplicationSourceIdentifier=old["DBInstanceArn"],
-        DBSubnetGroupName=NEW_GROUPS,
-        VpcSecurityGroupIds=[group["GroupId"]],
-    )
-    shop.cluster.add_instance()
 
 
 def test_dump_restores_only_without_owners_and_lacks_later_orders(shop: ShopMoveScenario) -> None:
@@ -102,7 +94,8 @@ def test_cutover_loses_no_order_and_a_new_kernel_continues_on_the_cluster(
     shop: ShopMoveScenario, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     new = shop.cluster
-    create_replica(shop)
+    create_network(shop)
+    shop.restore_replica()
     host = new.describe()["Endpoint"]
     with shop.measure("too early"):
         shop.resume(host)
@@ -124,6 +117,15 @@ def test_cutover_loses_no_order_and_a_new_kernel_continues_on_the_cluster(
     ShopMoveScenario(new).set_up()
     shop.pause()
     assert before_restart < shop.confirmed_orders() <= stored_orders(new)
+
+
+def test_network_can_be_created_again_after_its_deletion(shop: ShopMoveScenario) -> None:
+    create_network(shop)
+    shop.delete_cluster_network()
+    shop.delete_cluster_network()
+    groups = shop.cluster.client("ec2").describe_security_groups()["SecurityGroups"]
+    assert {group["GroupName"] for group in groups} == {"default", OLD_INSTANCE}
+    create_network(shop)
 
 
 def test_forgotten_client_sets_off_an_alarm_on_connections(shop: ShopMoveScenario) -> None:

@@ -26,6 +26,11 @@ def _show(release: str, path: str) -> bytes:
     return _git(release, "show", f"{release}:{path}")
 
 
+def find_released_text(release: str, pattern: str, *paths: str) -> set[str]:
+    """Return the matches of an extended regular expression in the release's files."""
+    return set(_git(release, "grep", "-ohE", pattern, release, "--", *paths).decode().splitlines())
+
+
 def list_released_lessons(release: str) -> list[str]:
     return re.findall(
         r"^lessons/(\d\d)_", _git(release, "ls-tree", "--name-only", release, "lessons/").decode(), re.M
