@@ -116,13 +116,20 @@ def describe_findings(outcome: Outcome, *, suggests_options: bool = True) -> str
 
 
 def list_warnings(outcome: Outcome) -> list[str]:
-    """Describe the duplicates that the search has found, if the invariants have overruled it."""
-    if not (outcome.duplicate_count and outcome.all_invariants_held) or STORES_TWICE in outcome.mistakes:
+    """Describe what the search has found, if the invariants have overruled it."""
+    if not outcome.all_invariants_held:
         return []
-    return [
-        f"Warning: {pluralize(outcome.duplicate_count, 'transaction')} seemed to be stored twice, but no --check "
-        f"objected. {' '.join(outcome.repeated[:MAX_QUOTED_DUPLICATES])} Would a --check notice if that were wrong?"
-    ]
+    findings = []
+    if outcome.duplicate_count and STORES_TWICE not in outcome.mistakes:
+        findings.append(
+            f"{pluralize(outcome.duplicate_count, 'transaction')} seemed to be stored twice, but no --check "
+            f"objected. {' '.join(outcome.repeated[:MAX_QUOTED_DUPLICATES])}"
+        )
+    if outcome.out_of_step:
+        findings.append(
+            f"The writes to {' and '.join(outcome.out_of_step)} no longer match in number, but no --check objected."
+        )
+    return [f"Warning: {finding} Would a --check notice if that were wrong?" for finding in findings]
 
 
 def describe_fault_age(outcome: Outcome) -> str:
@@ -523,7 +530,8 @@ def _suggest_twice(outcome: Outcome) -> str:
 def _describe_partial_transaction(outcome: Outcome) -> str:
     return (
         f"It stored a transaction without its usual write to {', '.join(outcome.partial)}: {outcome.partial_row}.\n"
-        "A broken connection rolls back the whole transaction. Retry it from its first statement."
+        "A broken connection rolls back the whole transaction. Retry it from its first statement. If the "
+        "program saw no error, its driver or ORM has reconnected inside the transaction: turn that off."
     )
 
 

@@ -14,7 +14,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 from aurora_lab.common.timeouts import StallTimeout, wait_until
 from aurora_lab.common.type_aliases import LineWriter
-from aurora_lab.emulator.client.client import RegionError
+from aurora_lab.emulator.client.client import RegionError, RegionUnresponsiveError
 from aurora_lab.emulator.endpoints.packet_loss import can_drop_packets
 from aurora_lab.testing.cluster import READY_TIMEOUT_SECONDS, ProgramCluster
 from aurora_lab.testing.drill import sockets
@@ -231,9 +231,7 @@ class Drill:
             self._is_program_healthy = False
             with suppress(*INFRASTRUCTURE_ERRORS):
                 self._cluster.wait_until_healthy()
-            failure = (
-                f"the drill itself failed, not your program ({' '.join(str(error).split()).rstrip('.')})"
-            )
+            failure = f"the drill itself failed, not your program ({_describe_failure(error)})"
             return Outcome(incident.name, incident.description, skipped=failure, went_wrong=True)
         return worst
 
@@ -584,3 +582,10 @@ class Drill:
         time.sleep(THROUGHPUT_SAMPLE_SECONDS)
         per_session = self._recorder.transactions_per_session(begin, begin + THROUGHPUT_SAMPLE_SECONDS)
         return len(per_session), sum(per_session) / THROUGHPUT_SAMPLE_SECONDS
+
+
+def _describe_failure(error: Exception) -> str:
+    if isinstance(error, RegionUnresponsiveError):
+        # Its advice, `aurora-lab stop`, would stop the user's own region instead of a temporary one.
+        return f"the region didn't respond: {error.__cause__}"
+    return " ".join(str(error).split()).rstrip(".")

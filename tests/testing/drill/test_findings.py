@@ -95,6 +95,12 @@ def test_duplicate_is_a_warning_only_if_all_invariants_held(fields, limits, mist
     assert (outcome.mistakes, "Warning:" in summarize(outcome)) == (mistakes, "stores twice" not in mistakes)
 
 
+@pytest.mark.parametrize(("held", "is_warning"), [(1, True), (0, False)])
+def test_tables_out_of_step_stay_a_warning_if_the_invariants_held(held, is_warning) -> None:
+    outcome = Outcome("cut", "…", out_of_step=["orders", "sales"], invariant_count=1, invariants_held=held)
+    assert ("Warning: The writes to orders and sales" in summarize(outcome)) == is_warning
+
+
 def test_every_mistake_has_description_and_advice() -> None:
     worst = evaluated_outcome(
         exit_code=1, lost=["orders 7"], duplicate_count=2, refused_writes=1, refused_logins=1, last_line="Oh!"

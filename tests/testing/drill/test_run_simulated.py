@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 
+from aurora_lab.emulator.client.client import RegionUnresponsiveError
 from aurora_lab.testing.cluster import MYSQL, READY_TIMEOUT_SECONDS
 from aurora_lab.testing.drill.findings import explain_unchecked, summarize
 from aurora_lab.testing.drill.incidents import (
@@ -470,6 +471,12 @@ def raising(error, after=0):
 
     calls = []
     return Incident("odd", "it is odd", inject)
+
+
+def test_unresponsive_region_gets_no_advice_to_stop_the_users_own(simulate):
+    error = RegionUnresponsiveError(7, connection_refused=True)
+    error.__cause__ = ConnectionResetError("Connection reset")
+    assert drill(simulate(), raising(error)).skipped.endswith("(the region didn't respond: Connection reset)")
 
 
 def test_skipped_incident_passes_but_one_that_went_wrong_does_not(simulate):
