@@ -6,22 +6,57 @@ import contextlib
 import math
 import re
 import subprocess
+import tempfile
 from pathlib import Path
 from queue import Empty
 from typing import Any
 
-from nbval.kernel import CURRENT_ENV_KERNEL_NAME, start_new_kernel  # type: ignore[import-untyped]
+from jupyter_client.manager import KernelManager
+from nbval.kernel import CURRENT_ENV_KERNEL_NAME, NbvalKernelspecManager  # type: ignore[import-untyped]
 
 from aurora_lab.common.environment import jupyter_environment
-from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.common.timeouts import StallTimeout, load_factor
 from aurora_lab.common.type_aliases import Document, Environment, LineWriter
+from aurora_lab.course.places import CourseError
 from aurora_lab.course.views.live_map import MAP_MODE_ENV_VAR
+from aurora_lab.emulator.runtime.ownership import temp_prefix
 
 POLL_SECONDS = 0.25
 """How often to check that a silent kernel is alive."""
 
 INTERRUPT_TIMEOUT_SECONDS = 10.0
 """How long to wait for an interrupted cell to end."""
+
+START_TIMEOUT_SECONDS = 60.0
+
+
+def start_kernel(stack: contextlib.ExitStack, **options: Any) -> tuple[Any, Any]:
+    """Start a kernel that ends with `stack`, and return its manager and client. Raises CourseError.
+
+    It uses Unix sockets. Jupyter chooses TCP ports before the kernel binds them, so when a whole class starts kernels,
+    another process may take one.
+    """
+    # On macOS, the usual folder's path is too long for a socket.
+    sockets = stack.enter_context(
+        tempfile.TemporaryDirectory(prefix=temp_prefix("kernel", "/tmp"), dir="/tmp")
+    )
+    manager = KernelManager(
+        # The user's `python3` kernel may belong to another environment.
+        kernel_name=CURRENT_ENV_KERNEL_NAME,
+        kernel_spec_manager=NbvalKernelspecManager(),
+        transport="ipc",
+        ip=str(Path(sockets, "k")),
+    )
+    manager.start_kernel(**options)
+    stack.callback(manager.shutdown_kernel, now=True)
+    client = manager.client()
+    client.start_channels()
+    stack.callback(client.stop_channels)
+    try:
+        client.wait_for_ready(timeout=START_TIMEOUT_SECONDS * load_factor())
+    except RuntimeError as error:
+        raise CourseError(f"The lesson's kernel didn't start ({error}). Run the command again.") from error
+    return manager, client
 
 
 class KernelRunner:
@@ -34,6 +69,7 @@ class KernelRunner:
         self._write = write
         self._kernel: Any = None
         self._client: Any = None
+        self._cleanup = contextlib.ExitStack()
         self.was_interrupted = False
 
     def run(self, source: str) -> bool:
@@ -52,10 +88,8 @@ class KernelRunner:
             return False
 
     def close(self) -> None:
-        if self._kernel is not None:
-            self._client.stop_channels()
-            self._kernel.shutdown_kernel(now=True)
-            self._kernel = None
+        self._cleanup.close()
+        self._kernel = None
 
     def _ensure_kernel(self) -> None:
         if self._kernel is not None and self._kernel.is_alive():
@@ -64,9 +98,8 @@ class KernelRunner:
         # A private IPython folder skips the user's startup files.
         ipython = Path(self._environment.get("AURORA_LAB_HOME", self._folder), "course", "ipython")
         ipython.mkdir(parents=True, exist_ok=True)
-        self._kernel, self._client = start_new_kernel(
-            # The user's `python3` kernel may belong to another environment.
-            kernel_name=CURRENT_ENV_KERNEL_NAME,
+        self._kernel, self._client = start_kernel(
+            self._cleanup,
             cwd=str(self._folder),
             # Maps are printed as text, so they can't be live.
             env={

@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
+from contextlib import ExitStack
 from pathlib import Path
 from queue import Empty
 from typing import Any
-from unittest.mock import Mock
 
 import pytest
 
 from aurora_lab.course.kernel import kernel_runner
 from aurora_lab.course.kernel.kernel_runner import INTERRUPT_TIMEOUT_SECONDS, KernelRunner
 from support.fakes.clock import FakeClock
-from support.fakes.script import patch_imports
 
 
 class UninterruptibleKernel:
@@ -64,7 +63,6 @@ class ScriptedKernel:
 
     def __init__(self, outputs: dict[str, list[tuple[str, dict[str, Any]]]]) -> None:
         self.outputs, self.sources, self.messages, self.alive = outputs, list[str](), list[Any](), True
-        self.stop_channels = Mock()
 
     def execute(self, source: str, *, allow_stdin: bool, stop_on_error: bool) -> str:
         assert (allow_stdin, stop_on_error) == (False, False)
@@ -106,11 +104,12 @@ def kernels(monkeypatch: pytest.MonkeyPatch) -> list[tuple[ScriptedKernel, dict[
         "fail()": [("error", {"traceback": ["1", "2\n3", "4", "\x1b[0;31mError\x1b[0m: 5"]})],
     }
 
-    def start_new_kernel(**options: Any) -> tuple[ScriptedKernel, ScriptedKernel]:
+    def start_kernel(stack, **options: Any) -> tuple[ScriptedKernel, ScriptedKernel]:
         started.append((kernel := ScriptedKernel(outputs), options))
+        stack.callback(kernel.shutdown_kernel, now=True)
         return kernel, kernel
 
-    patch_imports(monkeypatch, kernel_runner, start_new_kernel=start_new_kernel)
+    monkeypatch.setattr(kernel_runner, "start_kernel", start_kernel)
     return started
 
 
@@ -136,3 +135,17 @@ def test_kernel_is_kept_until_it_exits_and_then_replaced(kernels, tmp_path: Path
     assert output == ["The kernel has exited. The next cell starts a new one.\n"]
     assert (options["cwd"], options["env"]["AURORA_LAB_MAP"]) == (str(tmp_path / "work"), "still")
     assert Path(options["env"]["IPYTHONDIR"]) == tmp_path / "course" / "ipython"
+
+
+@pytest.mark.extended
+def test_real_kernel_listens_on_unix_sockets_that_are_removed_with_it(tmp_path: Path) -> None:
+    output = list[str]()
+    with ExitStack() as stack:
+        manager, client = kernel_runner.start_kernel(stack, cwd=str(tmp_path))
+        client.execute_interactive(
+            "print(6 * 7)", output_hook=lambda message: output.append(str(message["content"]))
+        )
+        sockets = Path(manager.ip).parent
+        assert any(path.is_socket() for path in sockets.iterdir())
+    assert "42" in "".join(output)
+    assert not sockets.exists()
