@@ -81,7 +81,7 @@ def test_shift_enter_stays_on_the_core_and_the_path_ends_on_its_summary():
     require_chromium()
     with serve_lesson("05", EARLIER_LESSONS) as url, open_browser_page(url) as page:
         expect(page.locator("#jp-main-statusbar")).to_contain_text("| Idle")
-        expect(page.get_by_text("Your answer goes here").first).to_be_hidden()
+        expect(page.locator(".jp-CodeCell[data-aurora-lab-optional]").first).to_be_hidden()
         page.locator(".jp-Notebook h1").click()
         answered = []
         # The notebook begins with a cell that the source lacks.

@@ -116,11 +116,11 @@ def test_watch_handles_hints_interrupt_reset_and_all_solutions_of_lesson(learner
 
     learner.save_answer("05.1", 'lab.cluster("library").delete()\n')
     learner.expect("Checking 05.1", "not yet")
-    in_notebook = [LESSON[name] for name in (*list(LESSON.exercises)[:-2], "05.11", "05.10")]
+    in_notebook = [LESSON[cell.exercise] for cell in load_source("05").cells if cell.role == "answer"]
     for exercise in in_notebook:
         learner.save_answer(exercise.id, find_solution(load_source("05"), exercise.id))
         learner.expect(f"Checking {exercise.id}", f"{exercise.id} {exercise.title}: passed")
-        if exercise.id != "05.10":
+        if exercise is not in_notebook[-1]:
             learner.expect("[n] moves to")
             learner.press("n")
             learner.expect("Now 05.")
