@@ -170,9 +170,7 @@ def test_exercise_passed_only_in_learner_region_gets_explanation(learner: Learne
     solved = "".join(f"00.{number} passed 2026-03-04T05:06:07.000Z\n" for number in (1, 2))
     progress.write_text(solved)
     lesson_cell = find_cell_id("print(rds.meta.endpoint_url)")
-    added_code = (
-        'mine = rds.describe_orderable_db_instance_options(Engine="aurora-postgresql"); print(open("notes"))'
-    )
+    added_code = 'mine = open("notes").read()'
     learner.save_notebook(
         {lesson_cell: f"{SOLVED[lesson_cell]}\nif True:\n    {added_code}", "answer-00-1": "version = mine"}
         | {"answer-00-3": SOLVED["answer-00-3"]}
@@ -180,7 +178,7 @@ def test_exercise_passed_only_in_learner_region_gets_explanation(learner: Learne
     cards = learner.cards()
     for text in ("0 of 1 point", "name 'mine' is not defined", "It passed in your own region"):
         assert text in cards["00.1"]
-    assert "changed the lesson's cell that begins with `print(rds.meta.endpoint_url)`" in cards["00.1"]
+    assert "cell that begins with `print(rds.meta.endpoint_url)`: FileNotFoundError" in cards["00.1"]
     assert "no answer in the notebook" in cards["00.2"]
     assert "Put its commands into the answer cell" in cards["00.2"]
     assert "consequence" not in cards["00.3"]
