@@ -531,7 +531,7 @@ def _describe_partial_transaction(outcome: Outcome) -> str:
     return (
         f"It stored a transaction without its usual write to {', '.join(outcome.partial)}: {outcome.partial_row}.\n"
         "A broken connection rolls back the whole transaction. Retry it from its first statement. If the "
-        "program saw no error, its driver or ORM has reconnected inside the transaction: turn that off."
+        "program saw no error, its driver or ORM may have reconnected inside the transaction. Turn that off."
     )
 
 
