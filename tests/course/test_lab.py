@@ -31,6 +31,7 @@ from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.course.records.replay_record import ReplayRecord
 from aurora_lab.emulator.client import client
+from support.course.saving import in_the_middle_of_a_save
 from support.fakes.script import patch_everywhere, patch_imports
 from support.releases.notebooks import copy_released
 
@@ -240,6 +241,8 @@ def test_answer_filled_in_by_checkpoint_does_not_count_as_solved(
     card = notebook.lab.check("99.1")
     assert (card.status, card.passed) == (Status.INFO, False)
     assert "a checkpoint filled in the answer" in repr(card)
+    with in_the_middle_of_a_save(path):
+        assert not notebook.lab.check("99.1").passed
     progress = ProgressLog(Home(tmp_path))
     assert progress.solved_exercises() == {}
     assert "passed" not in LessonRecord(Home(tmp_path), "99").entry("99.1")

@@ -67,7 +67,7 @@ def plan_setup(paths: CoursePaths, lesson: Lesson, exercise: str, notebook_path:
     notebook = None
     if lesson.id not in paths.lesson_numbers():
         try:
-            notebook = notebooks.read(notebook_path)
+            notebook = notebooks.read(notebook_path, is_open=True)
         except notebooks.NotebookError as error:
             raise CourseError(
                 f"Your saved notebook is needed to set up {exercise}, and wasn't found. Run "

@@ -68,7 +68,7 @@ def is_answered_by_checkpoint(notebook: Path, exercise: str) -> bool:
     if not notebook.is_file():
         return False
     try:
-        cells = notebooks.read(notebook).cells
+        cells = notebooks.read(notebook, is_open=True).cells
     except notebooks.NotebookError:
         return False
     return exercise in map(notebooks.find_filled_in_exercise, cells)

@@ -153,7 +153,7 @@ def _list_words(notebook: Notebook) -> set[str]:
 def select_edition_of_file(paths: CoursePaths, lesson: str, path: Path) -> CoursePaths:
     """Like `select_edition`. If the file isn't a readable notebook, return the current edition."""
     with suppress(NotebookError, OSError):
-        return select_edition(paths, lesson, read_lesson_file(path))
+        return select_edition(paths, lesson, read_lesson_file(path, is_open=True))
     return paths
 
 

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from aurora_lab.course.formats import light_schema  # noqa: F401 - must precede any import of jsonschema
+from aurora_lab.course.formats.last_save import read_last_save
 
 # isort: split
 
@@ -33,8 +34,8 @@ class NotebookError(Exception):
     """A file isn't a usable notebook. The message says what to do."""
 
 
-def read(path: Path) -> Notebook:
-    """Read a notebook and convert it to format 4. Raises NotebookError."""
+def read(path: Path, *, is_open: bool = False) -> Notebook:
+    """Read a notebook and convert it to format 4. Raises NotebookError. An open one may be in the middle of a save."""
     if path.exists() and not path.is_file():
         raise NotebookError(f"{path.name} is not a file. Give the path of the notebook itself.")
     try:
@@ -42,7 +43,7 @@ def read(path: Path) -> Notebook:
             raise NotebookError(
                 f"{path.name} is larger than {MAX_NOTEBOOK_BYTES // 1_000_000} MB. Clear its outputs and save it."
             )
-        notebook = loads(decode_text(path.read_bytes()))
+        notebook = loads(decode_text(read_last_save(path).content if is_open else path.read_bytes()))
         if not _is_notebook(notebook):
             raise ValueError("it has no list of cells, or a cell has no source")
         if len(notebook.cells) > MAX_CELLS:

@@ -98,8 +98,8 @@ def replace_answer(text: str, exercise: str, source: str) -> str:
     )
 
 
-def read_lesson_file(path: Path) -> Notebook:
+def read_lesson_file(path: Path, *, is_open: bool = False) -> Notebook:
     """Read an .ipynb or .py notebook. Raise NotebookError if it is invalid."""
     if path.suffix == ".py":
         return text_to_notebook(path.read_text(encoding="utf-8-sig", errors="replace"))
-    return notebooks.read(path)
+    return notebooks.read(path, is_open=is_open)

@@ -25,6 +25,7 @@ from typing import Any
 
 from aurora_lab.common.environment import NO_DOTFILES_VARIABLE
 from aurora_lab.course.formats.answer_insertion import BLOCK_START
+from aurora_lab.course.formats.last_save import read_last_save
 from aurora_lab.course.kernel.notebook_name import (
     MAX_NOTEBOOK_BYTES,
     find_notebook_name,
@@ -162,7 +163,7 @@ def _read_lesson_cells(path: Path) -> list[str]:
     try:
         if not path.is_file() or path.stat().st_size > MAX_NOTEBOOK_BYTES:
             return []
-        content = path.read_bytes()
+        content = read_last_save(path).content
         if json.detect_encoding(content).startswith("utf-8") and not re.search(
             rb"aurora_lab|lab\.check", content
         ):

@@ -16,6 +16,7 @@ from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.cell_matching import detect_lesson, normalize_source
 from aurora_lab.course.formats.cell_roles import ANSWER, code_lines, place_cells
 from aurora_lab.course.formats.editions import find_original
+from aurora_lab.course.formats.last_save import read_last_save
 from aurora_lab.course.formats.lesson_source import GIVEN
 from aurora_lab.course.formats.notebooks import Notebook
 from aurora_lab.course.kernel.notebook_name import VS_CODE_CELL_PREFIX
@@ -75,7 +76,7 @@ class LessonCells:
 
     def identify(self, source: str, metadata: Document) -> LessonCell | None:
         """Return the given cell or answer cell that a request with this metadata runs, or None for any other."""
-        with suppress(OSError, ValueError):  # The file is being saved.
+        with suppress(OSError, ValueError):  # Go on with the last version that could be read.
             self._read_if_changed()
         cell_id = str(metadata.get("cellId") or "")
         request = notebooks.from_dict(
@@ -173,9 +174,12 @@ class LessonCells:
         self._place()
 
     def _read_if_changed(self) -> None:
-        if (version := (self.path, self.path.stat().st_mtime_ns)) == self._version:
+        if (self.path, self.path.stat().st_mtime_ns) == self._version:
             return
-        notebook = notebooks.from_cells(json.loads(self.path.read_bytes()))
+        save = read_last_save(self.path)
+        if (version := (self.path, save.mtime_ns)) == self._version:
+            return
+        notebook = notebooks.from_cells(json.loads(save.content))
         original = find_original(notebook)
         if not any(notebooks.cell_mark(cell).get("role") == ANSWER for cell in original.cells):
             raise ValueError(f"{self.path} has no exercises.")

@@ -15,6 +15,7 @@ from aurora_lab.course.kernel.outside_work import find_outside_work
 from aurora_lab.course.kernel.rerun.position import Standing
 from aurora_lab.course.places import COURSE_ENV_VAR
 from support.course.cell_edits import EditedNotebook
+from support.course.saving import in_the_middle_of_a_save
 from support.fakes.lesson_region import Kernel
 from support.grader.counting_lesson import FILE_NAME, build_lesson, write_course
 
@@ -96,6 +97,15 @@ def test_deleted_line_that_a_skipped_given_cell_also_has_is_no_split(lab, editor
     editor.run("answer-93-2", f"{editor.cells[editor.index('given-2')].source}\n{insert('a')}")
     assert "ran the code above" not in editor.run("answer-93-2", insert("b"))
     assert lab.rows("shop") == ["b"]
+
+
+def test_pasted_cell_that_begins_during_a_save_belongs_to_the_exercise_where_it_is(editor):
+    editor.run("answer-93-1", CREATE)
+    editor.paste(editor.index("answer-93-1"), place := editor.index("answer-93-2") + 1)
+    editor.save()
+    with in_the_middle_of_a_save(editor.path):
+        editor.run(editor.cells[place].id, insert("a"))
+    assert find_cell_runner(editor.kernel.shell).current_cell.exercise == "93.2"
 
 
 def test_given_cell_that_an_answer_has_skipped_is_named(editor):
