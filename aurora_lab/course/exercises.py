@@ -40,6 +40,9 @@ from aurora_lab.course.places import SHARED_CHECKS_FILES, CourseError
 Evidence = Mapping[str, Any]
 """JSON values from the notebook, by the name of the variable or answer."""
 
+REFUSAL_KEY = "refusal of {name}"
+"""The key of the evidence that says why a variable's value couldn't be recorded."""
+
 PACKAGE_PREFIX = "aurora_lab_checks"
 """Check files are loaded into a package named by this prefix and a hash of the path of `checks/`.
 
@@ -192,10 +195,13 @@ def exercise(
 def need(evidence: Evidence, name: str) -> Any:
     """Return the evidence with this name. Raise Mistake if the notebook has none."""
     if evidence.get(name) is None:
+        expected = f"Your answer cell stores its result in a variable named `{name}`."
+        if refusal := evidence.get(REFUSAL_KEY.format(name=name)):
+            raise Mistake("no-answer", seen=str(refusal), expected=expected)
         raise Mistake(
             "no-answer",
             seen=f"There is nothing in the variable `{name}` yet.",
-            expected=f"Your answer cell stores its result in a variable named `{name}`.",
+            expected=expected,
             explanation=(
                 "Run your answer cell before the check. If the cell ends with an error, fix that first. If there is "
                 "no error, look at the value that you stored: is it still `...`, or is it `None` because a function "

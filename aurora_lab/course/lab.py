@@ -42,7 +42,7 @@ from aurora_lab.course.display.error_advice import error_code, is_already_exists
 from aurora_lab.course.display.outage_advice import outage_rows
 from aurora_lab.course.display.output import ipython_shell, print_line
 from aurora_lab.course.display.retry_advice import build_already_exists_card, retry_rows
-from aurora_lab.course.exercises import Evidence
+from aurora_lab.course.exercises import REFUSAL_KEY, Evidence
 from aurora_lab.course.facts import UnknownFactError, load_facts
 from aurora_lab.course.formats.editions import read_edition, select_edition_of_file
 from aurora_lab.course.formats.notebooks import NotebookError
@@ -502,13 +502,15 @@ class Lab(LabHelpers, MySqlHelpers):
     def record_evidence(self, *_: object) -> None:
         """Record the evidence variables after a cell, for checks that run outside the notebook."""
         for exercise, metadata in self._metadata.items():
-            values = {
-                name: value
-                for name in metadata["variables"]
-                if (value := self._read_variable(name)) is not None
-            }
-            with contextlib.suppress(InvalidEvidenceError, OSError):
-                evidence = {name: to_json_evidence(value, name) for name, value in values.items()}
+            evidence = {}
+            for name in metadata["variables"]:
+                if (value := self._read_variable(name)) is None:
+                    continue
+                try:
+                    evidence[name] = to_json_evidence(value, name)
+                except InvalidEvidenceError as error:
+                    evidence[REFUSAL_KEY.format(name=name)] = str(error)
+            with contextlib.suppress(OSError):
                 record = self._lesson_record(exercise)
                 recorded = record.entry(exercise).get("evidence", {}) if evidence else {}
                 if any(recorded.get(name) != value for name, value in evidence.items()):

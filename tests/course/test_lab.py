@@ -22,6 +22,7 @@ from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.course import lab as lab_module
 from aurora_lab.course.checking.checker import CheckerUnavailableError, grading_info_path
 from aurora_lab.course.display.cards import Card, Status
+from aurora_lab.course.exercises import Mistake, need
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.kernel.rerun.lesson_cells import LessonCell
 from aurora_lab.course.kernel.rerun.position import Standing
@@ -584,7 +585,16 @@ def test_record_evidence_saves_plain_values_of_tracked_variables(
     for value, expected in ((4, 4), (object(), 4), (None, 4), ([1, {"a": 2}], [1, {"a": 2}])):
         notebook.variables["x"] = value
         notebook.lab.record_evidence()
-        assert record.entry("99.1")["evidence"] == {"x": expected}
+        assert record.entry("99.1")["evidence"]["x"] == expected
+
+
+def test_check_outside_the_notebook_says_why_a_value_was_not_recorded(notebook, tmp_path):
+    notebook.lab.track_evidence("99")
+    notebook.variables["x"] = range(3)
+    notebook.lab.record_evidence()
+    with pytest.raises(Mistake) as raised:
+        need(LessonRecord(Home(tmp_path), "99").entry("99.1")["evidence"], "x")
+    assert raised.value.seen.startswith("`x` holds a range.")
 
 
 def test_failed_check_raises_in_raise_mode(notebook: FakeNotebook, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -40,7 +40,7 @@ def resume_lesson(home: Home, lesson: str, shell: Any) -> Card:
     )
     for entry in entries.values():
         for name, value in entry.get("evidence", {}).items():
-            if value is not None and name not in namespace:
+            if value is not None and name.isidentifier() and name not in namespace:
                 namespace[name] = _restore_int_keys(value)
                 defined.append(name)
     missing += sorted(skipped - set(missing) - set(namespace))
