@@ -97,6 +97,10 @@ def run_cells(page: Page) -> None:
     expect(answer).to_contain_text("34")
     expect(check.locator(".jp-OutputArea-output", has_text="not yet")).to_be_in_viewport(ratio=0.95)
 
+    # After the last exercise, the first cell starts the lesson over.
+    run_cell(page, given)
+    expect(given).to_contain_text("The lab undid the runs from this cell on, including 00.1.")
+
 
 def interrupt(page: Page, source: str) -> None:
     given = find_cell(page, "given")
