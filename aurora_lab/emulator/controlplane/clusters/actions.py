@@ -274,10 +274,15 @@ class ClusterActions(Actions):
             old_writer = find_writer(region.store, cluster)
             if old_writer is None or name is None:
                 missing = "available reader" if old_writer else "writer"
+                identifier = cluster["DBClusterIdentifier"]
+                if len(load_cluster_instances(region, cluster)) > 1:
+                    raise aws_error(
+                        "InvalidDBClusterStateFault",
+                        f"Cannot failover cluster {identifier}: it has no {missing}.",
+                    )
                 raise aws_error(
                     "InvalidDBClusterStateFault",
-                    f"Database cluster:{cluster['DBClusterIdentifier']} should have at least two database instances "
-                    "for failover.",
+                    f"Database cluster:{identifier} should have at least two database instances for failover.",
                 ).with_advice(f"The cluster has no {missing}.")
             begin_failover(
                 region,
