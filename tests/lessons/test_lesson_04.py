@@ -236,7 +236,7 @@ PREDICTED_RESULTS = {
     "answer-04-1": ["confirmed after"],
     "answer-04-2": ["still waiting", "weather-1", "weather-2", "write quorum (4 of 6) lost"],
     "answer-04-10": [
-        *("5 of 6", "weather-1: confirmed", "4 of 6", "weather-1: confirmed", "3 of 6", "still waiting"),
+        *("write quorum (4 of 6) lost", "Commit on weather-1: still waiting", "Query on weather-2: answered"),
         *("read quorum (3 of 6) lost", "still waiting", "Query on weather-2: answered"),
     ],
     "answer-04-11": [

@@ -51,4 +51,4 @@ def test_advice_with_undo_is_to_run_the_whole_answer():
         kernel.answer("00.4")
         assert ": passed" in kernel.check("00.4")
         added = kernel.run("lab.query(cluster_endpoint, 'create table notes (note text)')")
-        assert "undoes only the lesson's own cells" in added.text
+        assert "In other cells that you add, it doesn't undo the last run" in added.text

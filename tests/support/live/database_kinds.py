@@ -68,7 +68,9 @@ class Database:
         return eventually(attempt, f"{host} runs {statements}")[0]
 
     def token(self, host, user):
-        _, port = endpoint_socket_addresses(self.region.home)[host]
+        addresses = endpoint_socket_addresses(self.region.home)
+        assert host in addresses, "a region that has just started doesn't list its endpoints yet"
+        _, port = addresses[host]
         return self.rds.generate_db_auth_token(host, port, user)
 
     def token_login(self):

@@ -120,7 +120,7 @@ KINDS = {
         "password token proxy reboot snapshot key kill",
         {
             "secret": Refusal("source's password", "A replica has its source's password."),
-            "failover": Refusal("not a Multi-AZ", "It has no standby."),
+            "failover": Refusal("not configured for either MultiAZ", "It has no standby."),
             "stop": Refusal("read replica", "A replica can't be stopped."),
             "point_in_time": _lab_limit("backup", "It has no automated backups."),
             "drill": _DRILL_NEEDS_AURORA,
