@@ -72,7 +72,7 @@ def test_aurora_reader_and_replica_are_read_only_but_only_reader_is_failover_tar
     eventually(lambda: region.writer_id(cluster) == f"{cluster}-2", "Aurora has failed over to its reader")
     expect_aws_error(
         region.rds.reboot_db_instance,
-        "InvalidParameterCombination",
+        "InvalidParameterValue",
         DBInstanceIdentifier=database,
         ForceFailover=True,
     )
