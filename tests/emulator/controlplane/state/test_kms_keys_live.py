@@ -56,7 +56,10 @@ def test_cluster_with_disabled_key_is_inaccessible_until_key_is_enabled(region: 
     kms.disable_key(KeyId=key)
     wait_for_status(region, name, RECOVERABLE)
     for endpoint in (cluster["Endpoint"], cluster["ReaderEndpoint"]):
-        assert "Enable its KMS key" in region.connection_error(endpoint)
+        eventually(
+            lambda host=endpoint: "Enable its KMS key" in region.connection_error(host),
+            "the name's TTL has expired",
+        )
     events = rds.describe_events(SourceType="db-cluster", SourceIdentifier=name)["Events"]
     assert any(key in event["Message"] for event in events)
 
