@@ -152,7 +152,7 @@ def test_production_configuration_reports_failures_and_leaves_a_snapshot_that_re
             workspace.run("plan", "-destroy")
         instructions = PRODUCTION_PAGE.read_text(encoding="utf-8").partition("### Destroy it")[2]
         for command in re.findall(r"^terraform (.*)", instructions, re.MULTILINE):
-            workspace.run(*shlex.split(command))
+            workspace.run(*shlex.split(command.removesuffix("&&")))
         assert region.rds.describe_db_clusters()["DBClusters"] == []
 
         region.rds.restore_db_cluster_from_snapshot(
