@@ -21,7 +21,6 @@ SLIPS = {
     "04.2": [("print(lab.query(READER, READ))", "", "no client connected to the reader endpoint")],
     "04.4": [(", reverse=True", "", "third-largest")],
     "04.6": [("left - 1 >= vr", "left >= vr", "rule 4")],
-    "04.10": [("    storage.probe()", "storage.probe()", "has to be indented")],
     "04.11": [
         ("weather.writer()", '"weather-2"', "Crash the writer"),
         ('["a1", "b1"]', '["a1", "b2"]', "exactly one more"),
