@@ -84,7 +84,7 @@ def own():
         yield OwnWork(region)
 
 
-def solve(kernel, lesson, runs):
+def solve(kernel, lesson, runs, refused_key=""):
     """Run all cells and checks. Return the problems, which include a name that the lesson doesn't declare."""
     names = LessonNames(kernel.region.home, lesson)
     declared = [name.removesuffix(" in eu-west-1") for name in (*lesson.given_names, *lesson.asked_names)]
@@ -93,6 +93,10 @@ def solve(kernel, lesson, runs):
     def run(cell_id):
         output = kernel.run(kernel.solutions[cell_id], cell_id)
         print(f"--- {cell_id}\n{output.text[-1000:]}")
+        if refused_key and "kms.list_keys()" in kernel.solutions[cell_id]:
+            # That cleanup deletes each key with the description `library`, which the user's has, too.
+            assert f"The key {refused_key} isn't lesson {lesson.id}'s" in output.text
+            return
         assert not output.error, output.text
         assert not re.search(f"isn't lesson {lesson.id}'s|The lab can't undo|won't be able", output.text)
         assert names.claim() == []
@@ -140,7 +144,7 @@ def test_lesson_passes_and_leaves_the_users_resources_alone(own, number, edition
     kernel = LearnerKernel(own.region, number, release=edition)
     try:
         with own.region.connect(own.host, autocommit=True) as session:
-            problems = solve(kernel, lesson, runs=1 if edition else 2)
+            problems = solve(kernel, lesson, runs=1 if edition else 2, refused_key=own.key if edition else "")
             cleanup = kernel.cells[-1]
             undone = kernel.run("pass", cleanup.id) if cleanup.id.startswith("cell") else None
             assert undone is None or not undone.error, undone.text
