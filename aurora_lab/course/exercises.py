@@ -196,7 +196,7 @@ def need(evidence: Evidence, name: str) -> Any:
     """Return the evidence with this name. Raise Mistake if the notebook has none."""
     if evidence.get(name) is None:
         expected = f"Your answer cell stores its result in a variable named `{name}`."
-        if refusal := evidence.get(REFUSAL_KEY.format(name=name)):
+        if name not in evidence and (refusal := evidence.get(REFUSAL_KEY.format(name=name))):
             raise Mistake("no-answer", seen=str(refusal), expected=expected)
         raise Mistake(
             "no-answer",

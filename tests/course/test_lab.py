@@ -596,6 +596,11 @@ def test_check_outside_the_notebook_says_why_a_value_was_not_recorded(notebook, 
         need(LessonRecord(Home(tmp_path), "99").entry("99.1")["evidence"], "x")
     assert raised.value.seen.startswith("`x` holds a range.")
 
+    notebook.variables["x"] = None
+    notebook.lab.check("99.1")
+    with pytest.raises(Mistake, match="nothing in the variable"):
+        need(LessonRecord(Home(tmp_path), "99").entry("99.1")["evidence"], "x")
+
 
 def test_failed_check_raises_in_raise_mode(notebook: FakeNotebook, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(CHECK_MODE_ENV_VAR, "raise")
