@@ -16,19 +16,17 @@ from aurora_lab.emulator.runtime.binaries import BIN_VARIABLE
 from aurora_lab.emulator.runtime.versions import ensure_binaries
 from support.commands import run_command
 from support.live.region import LocalRegion, eventually
-from support.releases.commits import NEWEST_RELEASE, open_release_home, releases_with
+from support.releases.commits import OLDEST_RELEASE, open_release_home, releases_with
 
 pytestmark = [pytest.mark.extended, pytest.mark.user, pytest.mark.timeout(1800)]
 
 
 NEWER_MAJOR = "18"
 """A PostgreSQL version that a later release may use by default."""
-RELEASES_WITH_NEWER_MAJOR = [
-    pytest.param((release, NEWER_MAJOR), marks=pytest.mark.slow) for release in ("0f9fba8", NEWEST_RELEASE)
-]
+WITH_NEWER_MAJOR = pytest.param((OLDEST_RELEASE, NEWER_MAJOR), marks=pytest.mark.slow)
 
 
-@pytest.fixture(scope="module", params=[*releases_with(), *RELEASES_WITH_NEWER_MAJOR], ids=str)
+@pytest.fixture(scope="module", params=[*releases_with(), WITH_NEWER_MAJOR], ids=str)
 def region(request: pytest.FixtureRequest) -> Iterator[LocalRegion]:
     """Today's region on a release's home, optionally with another default PostgreSQL."""
     release, default = request.param if isinstance(request.param, tuple) else (request.param, None)

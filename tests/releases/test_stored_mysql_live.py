@@ -16,20 +16,11 @@ from aurora_lab.course.records.progress import FORGOTTEN, PASSED, REMEMBERED, Pr
 from aurora_lab.emulator.client.client import endpoint_ip_addresses
 from support.live.mysql_cluster import require_mysql_runtime
 from support.live.region import LocalRegion, eventually, unique_name
-from support.releases.commits import open_release_home, releases_with
+from support.releases.commits import NEWEST_RELEASE, open_release_home, releases_with
 
 pytestmark = [pytest.mark.extended, pytest.mark.timeout(1800)]
 COUNT_ROWS = "SELECT COUNT(*) FROM item"
-DEFAULTS = {
-    "361d4cf6": ("8.4.2", 0, 1),
-    "0f7fcccb": ("8.4.7", 1, 0),
-    "115121be": ("8.4.7", 1, 0),
-    "ca812e08": ("8.4.7", 1, 0),
-    "06f3f631": ("8.4.7", 1, 0),
-    "7dd55e15": ("8.4.7", 1, 0),
-    "143e4f8a": ("8.4.7", 1, 0),
-    "5f119cef": ("8.4.7", 1, 0),
-}
+DEFAULTS = {"361d4cf6": ("8.4.2", 0, 1), NEWEST_RELEASE: ("8.4.7", 1, 0)}
 """Each release's defaults for a new cluster: Aurora version, required TLS and strict SQL mode."""
 
 

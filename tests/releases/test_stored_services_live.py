@@ -15,11 +15,11 @@ from support.live.region import TIMEOUT_SECONDS, LocalRegion, eventually
 from support.releases.commits import RELEASES, open_release_home, releases_with
 
 pytestmark = [pytest.mark.extended, pytest.mark.timeout(1800)]
-WITHOUT_STORED_SECRETS = ("e6aeac2", "361d4cf6")
-"""These releases didn't store a user's own secrets when the region stopped."""
+WITHOUT_STORED_SECRETS = "e6aeac2"
+"""This release didn't store a user's own secrets when the region stopped."""
 
 
-@pytest.fixture(scope="module", params=releases_with("services"))
+@pytest.fixture(scope="module", params=releases_with("services", "monitoring"))
 def release(request: pytest.FixtureRequest) -> str:
     return str(request.param)
 
@@ -78,7 +78,7 @@ def test_old_event_subscription_delivers_failover_event_to_queue(region: LocalRe
 
 def test_old_proxy_authenticates_with_secret_and_reaches_cluster(region: LocalRegion, release: str) -> None:
     (proxy,) = region.rds.describe_db_proxies(DBProxyName="door")["DBProxies"]
-    if release in WITHOUT_STORED_SECRETS:
+    if release == WITHOUT_STORED_SECRETS:
         text = json.dumps({"username": "teacher", "password": "correct-horse-9"})
         secret = region.boto_client("secretsmanager").create_secret(Name="till", SecretString=text)["ARN"]
         region.rds.modify_db_proxy(DBProxyName="door", Auth=[{"SecretArn": secret, "IAMAuth": "DISABLED"}])

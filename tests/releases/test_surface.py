@@ -13,7 +13,7 @@ import pytest
 
 from support.commands import run_command
 from support.releases.breaking_changes import find_breaking_changes
-from support.releases.commits import RELEASES
+from support.releases.commits import NEWEST_RELEASE
 
 HERE = Path(__file__).parent
 Change = Callable[[dict[str, Any]], object]
@@ -144,9 +144,7 @@ def surface() -> dict[str, Any]:
     )
 
 
-@pytest.mark.parametrize("release", RELEASES)
-def test_current_surface_has_no_breaking_changes_since_any_release(
-    release: str, surface: dict[str, Any]
-) -> None:
-    before = json.loads((HERE / "surfaces" / f"{release}.json").read_text(encoding="utf-8"))
+def test_current_surface_has_no_breaking_changes_since_any_release(surface: dict[str, Any]) -> None:
+    """Each release has passed this test, so the newest one's surface includes those of all earlier ones."""
+    before = json.loads((HERE / "surfaces" / f"{NEWEST_RELEASE}.json").read_text(encoding="utf-8"))
     assert find_breaking_changes(before, surface) == []

@@ -33,6 +33,7 @@ from aurora_lab.course.records.progress import ProgressLog
 from support import ROOT, marks
 from support.fakes.jupyter_server import ExtensionServer
 from support.fakes.script import patch_imports
+from support.releases.release_homes import install_release
 from support.waiting import eventually
 
 pytestmark = [pytest.mark.extended, pytest.mark.usefixtures(*marks.isolated_cli.args, "service")]
@@ -287,6 +288,7 @@ def test_no_content_of_a_report_breaks_the_teachers_views(entry, other):
     assert b"ann,00 Start here,1," in call("teacher", "attendance.csv")
 
 
+@pytest.mark.essential
 def test_move_is_offered_until_it_is_followed_and_the_dashboard_goes_along(ann, bo, monkeypatch):
     ann.answer()
     ann.report()
@@ -338,6 +340,21 @@ def test_learners_of_an_earlier_release_are_there_before_they_sign_in_again(serv
     service.restart()
     assert dashboard()["ann"]["tries"]["00.1"]["passed"]
     assert collect() == {f"Ann/aurora-lab/{NOTEBOOK}": old.notebook.read_bytes()}
+
+
+def test_reports_moves_and_names_of_release_beaa3c71_open(service, bo):
+    with install_release("beaa3c71") as old:
+        old.run("python", "-P", ROOT / "tests/releases/fill_hub.py", service.folder)
+    service.restart()
+    zoe, ben = dashboard("?lesson=00")["zoë lee"], dashboard("?lesson=00")["ben"]
+    assert [(row["label"], row["help"], row["offer"]["goal"]) for row in (zoe, ben)] == [
+        ("Zoë Lee", "00.2", "03"),
+        ("Ben", "", "00.4"),
+    ]
+    assert zoe["tries"]["00.1"]["passed"]
+    assert b"version = 'hers'" in collect()[f"Zoë Lee/aurora-lab/{NOTEBOOK}"]
+    assert "Zoë Lee,00 Start here,1,".encode() in call("teacher", "attendance.csv")
+    assert bo.report()["offer"]["goal"] == "03"
 
 
 def test_class_command_takes_a_hubs_address(service, ann, run_cli, tmp_path):

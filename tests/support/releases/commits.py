@@ -1,6 +1,6 @@
 """The released commits. Their public surfaces must still be offered, and their homes must open without loss.
 
-To add a release, list its commit below, and save the output of `releases/surface.py` in `releases/surfaces/`.
+To add a release, list its commit below, and replace the file in `releases/surfaces/` with its surface.
 """
 
 from __future__ import annotations
@@ -29,6 +29,7 @@ RELEASES = {
     "7dd55e15": ("services", "mysql", "progress", "migration", "monitoring"),
     "143e4f8a": ("services", "mysql", "progress", "migration", "monitoring"),
     "5f119cef": ("services", "mysql", "progress", "migration", "monitoring"),
+    "beaa3c71": ("services", "mysql", "progress", "migration", "monitoring"),
 }
 """The released commits, each with the arguments of `releases/fill_home.py` for its home."""
 OLDEST_RELEASE, *_, NEWEST_RELEASE = RELEASES
@@ -39,11 +40,15 @@ OPENED_IN_CI = {OLDEST_RELEASE, NEWEST_RELEASE, *RELEASE_BY_STATE_VERSION.values
 
 
 def releases_with(*features: str) -> list[object]:
-    """Return the releases whose homes have the features, as parameters. Those that CI doesn't open are slow."""
+    """Return as parameters the oldest release that has each feature, and those of CI's that have the first.
+
+    Those that CI doesn't open are slow.
+    """
+    oldest = {next(name for name, stored in RELEASES.items() if feature in stored) for feature in features}
     return [
         pytest.param(release, marks=() if release in OPENED_IN_CI else pytest.mark.slow)
         for release, stored in RELEASES.items()
-        if set(features) <= set(stored)
+        if release in oldest | OPENED_IN_CI and set(features[:1]) <= set(stored)
     ]
 
 

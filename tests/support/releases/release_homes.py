@@ -26,6 +26,7 @@ from packaging.specifiers import SpecifierSet
 
 from support import ROOT
 from support.commands import run_command
+from support.environment import environment_without
 
 FILL_SCRIPT = ROOT / "tests/releases/fill_home.py"
 TIMEOUT_SECONDS = 1200
@@ -93,7 +94,7 @@ def install_release(release: str) -> Iterator[InstalledRelease]:
         folder = Path(name).resolve()
         folder.chmod(0o755)
         source = folder / "source"
-        environment = {key: value for key, value in os.environ.items() if not key.startswith(_NOT_INHERITED)}
+        environment = environment_without(*_NOT_INHERITED)
         environment["AURORA_LAB_HOME"] = str(folder / "home")
         environment["PATH"] = f"{source / '.venv' / 'bin'}{os.pathsep}{os.environ['PATH']}"
         installed = InstalledRelease(release, folder, environment)
