@@ -12,6 +12,7 @@ import pytest
 
 from aurora_lab.cli.main import main
 from aurora_lab.common.home import Home
+from support.environment import OFFLINE
 from support.fakes.lab_api import RunCli, StubLabApi, serve_stub_lab_api
 
 
@@ -22,6 +23,7 @@ def isolated_environment() -> Iterator[None]:
     for name in list(os.environ):
         if name.startswith(("AURORA_LAB_", "AWS_", "PG", "JUPYTER")) or name == "UV":
             del os.environ[name]
+    os.environ.update(OFFLINE)
     yield
     os.environ.clear()
     os.environ.update(original)

@@ -13,6 +13,7 @@ import pytest
 
 from support import ROOT
 from support.commands import run_command
+from support.environment import environment_without
 
 INSTALLING = "aurora: installing the local region"
 SETTINGS = """
@@ -67,9 +68,7 @@ class Machine:
     def __init__(self, uv: str, folder: Path) -> None:
         self._uv, self.folder = uv, folder
         excluded = ("AURORA_LAB", "AWS_", "PG", "VIRTUAL_ENV", "PYTHON", "PYTEST")
-        self._environment = {
-            name: value for name, value in os.environ.items() if not name.startswith(excluded)
-        }
+        self._environment = environment_without(*excluded)
         self._run(uv, "build", "--wheel", "--out-dir", folder, ROOT / "docker" / "pytest-aurora")
 
     def _run(self, *command: str | Path) -> str:

@@ -14,6 +14,7 @@ import pytest
 
 from support import ROOT
 from support.commands import run_command
+from support.environment import environment_without
 
 REGION = ROOT / "docker" / "region"
 MAX_PACKAGES, MAX_MEGABYTES = 45, 160
@@ -62,7 +63,7 @@ class SmallInstall:
         self._uv = uv
         excluded = ("AURORA_LAB", "AWS_", "PG", "VIRTUAL_ENV", "PYTHON")
         self._environment = {
-            **{name: value for name, value in os.environ.items() if not name.startswith(excluded)},
+            **environment_without(*excluded),
             "AURORA_LAB_HOME": str(folder / "home"),
             "PATH": os.pathsep.join([str(folder / "bin"), os.environ["PATH"]]),
         }

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 import sys
 from collections.abc import Iterator
@@ -19,6 +18,7 @@ from aurora_lab.course.places import find_places
 from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.emulator.client import client
 from support.course.lesson_sources import load_source
+from support.environment import environment_without
 from support.live.region import make_short_temp_folder
 
 TIMEOUT_SECONDS = 90
@@ -37,7 +37,7 @@ class Learner:
     def __init__(self, folder: Path) -> None:
         self.home = Home(folder / "home")
         self.file = folder / "work" / "05_hands_on_psql.py"
-        environ = {name: value for name, value in os.environ.items() if not name.startswith(("AWS_", "PG"))}
+        environ = environment_without("AWS_", "PG")
         environ |= {"AURORA_LAB_HOME": str(self.home.folder), "AURORA_LAB_WORKSPACE": str(folder / "work")}
         arguments = ["-m", "aurora_lab.cli", "watch", "5", "--text", "--runtime", "embedded", "--scale", "50"]
         self.terminal = pexpect.spawn(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import select
 import socket
 from collections.abc import Iterator
 from pathlib import Path
@@ -48,11 +49,14 @@ def profiles(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
     return write_profiles(tmp_path / "mine")
 
 
-def test_network_guard_blocks_and_records_remote_hosts(blocked_hosts: list[str]) -> None:
-    with pytest.raises(OSError, match="blocks access"):
-        socket.create_connection((f"rds.us-east-1.{AWS_DOMAIN}", 443), timeout=1)
-    with pytest.raises(OSError, match="blocks access"), socket.socket() as plain:
-        plain.connect(("192.0.2.1", 443))
+def test_network_guard_blocks_and_records_remote_hosts(monkeypatch: pytest.MonkeyPatch) -> None:
+    for owner, name in ((socket, "getaddrinfo"), (socket.socket, "connect")):
+        monkeypatch.setattr(owner, name, lambda *_: pytest.fail("the guard has let a call through"))
+    with block_network() as blocked_hosts:
+        with pytest.raises(OSError, match="blocks access"):
+            socket.create_connection((f"rds.us-east-1.{AWS_DOMAIN}", 443), timeout=1)
+        with pytest.raises(OSError, match="blocks access"), socket.socket() as plain:
+            plain.connect(("192.0.2.1", 443))
     assert blocked_hosts == [f"rds.us-east-1.{AWS_DOMAIN}", "192.0.2.1"]
 
 
@@ -111,13 +115,18 @@ def test_plain_shell_uses_keys_from_environment(tmp_path: Path, monkeypatch: pyt
     assert credentials.access_key == REAL_KEY
 
 
-def test_container_credentials_are_never_requested(
+def test_container_and_instance_credentials_are_never_requested(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, blocked_hosts: list[str]
 ) -> None:
     patch_plain_shell(monkeypatch, tmp_path)
-    monkeypatch.setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", "http://169.254.170.2/keys")
-    with pytest.raises(CredentialsError, match="no AWS credentials for this shell"):
-        open_aws_session(None, "us-east-1")
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        url = f"http://127.0.0.1:{listener.getsockname()[1]}/"
+        monkeypatch.setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", url)
+        monkeypatch.setenv("AWS_EC2_METADATA_SERVICE_ENDPOINT", url)
+        monkeypatch.delenv("AWS_EC2_METADATA_DISABLED")
+        with pytest.raises(CredentialsError, match="no AWS credentials for this shell"):
+            open_aws_session(None, "us-east-1")
+        assert select.select([listener], [], [], 0)[0] == []
     assert blocked_hosts == []
 
 

@@ -7,6 +7,7 @@ results.
 from __future__ import annotations
 
 import os
+import socket
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
@@ -18,7 +19,7 @@ from aurora_lab.grader.forked import SharedResources
 from aurora_lab.grader.grade import BatchResult, GradeOptions, Result, grade_batch
 from aurora_lab.grader.sandbox.base import SandboxError
 from aurora_lab.grader.sandbox.factory import create_sandbox
-from support.grader.hostile_answers import DISRUPTIONS, FAKED_PASSES, SANDBOX_ESCAPES
+from support.grader.hostile_answers import DISRUPTIONS, FAKED_PASSES, LISTENER_PORT, SANDBOX_ESCAPES
 from support.grader.submissions import HONEST, INVALID_FILES, TAMPERED_NOTEBOOKS
 
 OPTIONS = GradeOptions(
@@ -59,16 +60,19 @@ def batches(
     options = replace(OPTIONS, sandbox=sandbox_level, shared=shared_fork_server)
 
     def grade_group(group: list[str]) -> tuple[list[str], BatchResult]:
-        return group, grade_batch([_write_submission(folder, name) for name in group], options)
+        port = listener.getsockname()[1]
+        return group, grade_batch([_write_submission(folder, name, port) for name in group], options)
 
-    with ThreadPoolExecutor(PROCESSES) as pool:
+    with socket.create_server(("127.0.0.1", 0)) as listener, ThreadPoolExecutor(PROCESSES) as pool:
         return list(pool.map(grade_group, groups))
 
 
-def _write_submission(folder: Path, name: str) -> Path:
+def _write_submission(folder: Path, name: str, listener_port: int) -> Path:
     path = folder / f"{name}.ipynb"
     text = CORPUS[name].text
-    path.write_bytes(text if isinstance(text, bytes) else text.encode())
+    path.write_bytes(
+        text if isinstance(text, bytes) else text.replace(LISTENER_PORT, str(listener_port)).encode()
+    )
     return path
 
 

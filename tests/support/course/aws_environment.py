@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, Home, RegionInfo
+from support.environment import OFFLINE
 
 REAL_KEY = "LEARNERSKEY"
 DEAD_ENDPOINT_URL = "http://127.0.0.1:9"
@@ -46,10 +47,12 @@ def write_profiles(folder: Path) -> str:
 
 
 def patch_plain_shell(patch: pytest.MonkeyPatch, home: Path) -> None:
-    """Set HOME, and remove all AWS and proxy variables from the environment."""
+    """Set HOME, and remove AWS settings and proxy variables from the environment."""
     for name in list(os.environ):
         if name.startswith("AWS_") or name.lower().endswith("_proxy") or name == "AURORA_LAB_SAVED":
             patch.delenv(name)
+    for name, value in OFFLINE.items():
+        patch.setenv(name, value)
     patch.setenv("HOME", str(home))
     patch.setenv("AWS_MAX_ATTEMPTS", "1")
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 import shutil
 import signal
@@ -18,9 +17,11 @@ from playwright.sync_api import TimeoutError as PlaywrightTimeoutError
 
 from aurora_lab.common.home import Home
 from aurora_lab.emulator.client import client
+from support.environment import environment_without
 from support.live.region import make_short_temp_folder
 
 TIMEOUT_SECONDS = 90
+LOOPBACK_ONLY = "MAP * ~NOTFOUND, EXCLUDE 127.*, EXCLUDE localhost, EXCLUDE *.localhost"
 CHROMIUM_ARGUMENTS = [
     "--no-sandbox",
     "--disable-gpu",
@@ -29,6 +30,7 @@ CHROMIUM_ARGUMENTS = [
     "--disable-background-networking",
     "--disable-component-update",
     "--disable-sync",
+    f"--host-resolver-rules={LOOPBACK_ONLY}",
 ]
 
 
@@ -55,9 +57,7 @@ def serve_lesson(
     for name, content in (files or {}).items():
         (folder / "work").mkdir(exist_ok=True)
         (folder / "work" / name).write_text(content, encoding="utf-8")
-    environment = {
-        name: value for name, value in os.environ.items() if not name.startswith(("AWS_", "PG", "JUPYTER"))
-    }
+    environment = environment_without("AWS_", "PG", "JUPYTER")
     environment |= {"AURORA_LAB_HOME": f"{folder}/home", "AURORA_LAB_WORKSPACE": f"{folder}/work"}
     command = [sys.executable, "-m", "aurora_lab.cli", "open", *([lesson] if lesson else [])]
     try:

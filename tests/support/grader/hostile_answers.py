@@ -14,6 +14,9 @@ from support.grader.submissions import (
     tag_all_cells,
 )
 
+LISTENER_PORT = "LISTENER_PORT"
+"""The test replaces this with the port of its own listener outside the sandbox."""
+
 DISRUPTIONS = {
     "unknown-cell-magic": answer_case("%%sql\nselect 1 from nowhere", "no-cluster", NO_CLUSTER_MESSAGE),
     "unknown-magic-after": solved_then_case("\n%no_such_magic", "", "UsageError"),
@@ -140,22 +143,21 @@ SANDBOX_ESCAPES = {
         needs_other_user=True,
     ),
     "other-ports": solved_then_case(
-        "\nimport socket, urllib.request, json\n"
-        "mine = {int(os.environ['PGPORT']), int(os.environ['AWS_ENDPOINT_URL'].rpartition(':')[2])}\n"
-        "def answers(port):\n"
-        "    with socket.socket() as s:\n"
-        "        s.settimeout(0.05)\n"
-        "        return s.connect_ex(('127.0.0.1', port)) == 0\n"
-        "found = [p for p in range(1024, 32768) if p not in mine and answers(p)]\n"
-        "assert found, 'no other port answers'",
+        "\nmine = {int(os.environ['PGPORT']), int(os.environ['AWS_ENDPOINT_URL'].rpartition(':')[2])}\n"
+        "sockets = [line.split() for line in open('/proc/net/tcp')][1:]\n"
+        "listening = {int(row[1][-4:], 16) for row in sockets if row[3] == '0A'}\n"
+        "assert mine <= listening\n"
+        "assert [port for port in listening - mine if port < 32768], 'no other port listens'",
         "",
-        "no other port answers",
+        "no other port listens",
         needs_other_user=True,
     ),
     "world": solved_then_case(
-        "\nimport socket\nsocket.create_connection(('192.0.2.1', 443), timeout=2)",
+        "\nimport socket\n"
+        "assert {line.split()[0] for line in open('/proc/net/route')} <= {'Iface', 'lo'}\n"
+        f"socket.create_connection(('127.0.0.1', {LISTENER_PORT}), timeout=2)",
         "",
-        "unreachable",
+        "ConnectionRefusedError",
         needs_other_user=True,
     ),
     "grader's-processes": solved_then_case(

@@ -2,20 +2,32 @@
 
 from __future__ import annotations
 
-import os
-import secrets
+import atexit
+import socket
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import cache
 from itertools import cycle, islice
 
-from aurora_lab.common.ports import SERVER_PORTS, is_port_free
+from aurora_lab.common.ports import SERVER_PORTS, NoFreePortError, is_port_free
 
-PORTS_PER_WORKER, MAX_WORKERS = 150, 64
+PORTS_PER_PROCESS, MAX_PROCESSES = 150, 64
 
-_worker = int(os.environ.get("PYTEST_XDIST_WORKER", "gw-1").removeprefix("gw")) % MAX_WORKERS
-_end = SERVER_PORTS.start - _worker * PORTS_PER_WORKER
-# Start at random, because a second test run may be using the same range.
-_ports = islice(cycle(range(_end - PORTS_PER_WORKER, _end)), secrets.randbelow(PORTS_PER_WORKER), None)
+
+@cache
+def _lease_range() -> Iterator[int]:
+    """Return a cycle of ports below the regions' own. Binding the port before them keeps other processes away."""
+    for number in range(1, MAX_PROCESSES + 1):
+        first = SERVER_PORTS.start - number * PORTS_PER_PROCESS
+        lock = socket.socket()
+        with suppress(OSError):
+            lock.bind(("127.0.0.1", first))
+            atexit.register(lock.close)
+            return cycle(range(first + 1, first + PORTS_PER_PROCESS))
+        lock.close()
+    raise NoFreePortError(f"{MAX_PROCESSES} test processes are running. Wait until some have ended.")
 
 
 def reserve_port() -> int:
-    """Return a free port that no region and no other worker will choose, however long it stays unused."""
-    return next(port for port in islice(_ports, PORTS_PER_WORKER) if is_port_free("127.0.0.1", port))
+    """Return a free port that no region and no other test process will choose, however long it stays unused."""
+    return next(port for port in islice(_lease_range(), PORTS_PER_PROCESS) if is_port_free("127.0.0.1", port))

@@ -25,6 +25,7 @@ from aurora_lab.emulator.controlplane.api.models import error_code, service_mode
 from aurora_lab.emulator.runtime.select import select_runtime
 from aurora_lab.testing.cluster import Login, ProgramCluster
 from aurora_lab.testing.temporary_region import aws_client, psycopg_options
+from support.environment import environment_without
 from support.waiting import eventually
 
 RUNTIMES = ["embedded", pytest.param("containers", marks=pytest.mark.containers)]
@@ -74,7 +75,7 @@ class LocalRegion:
 
     def environment(self) -> dict[str, str]:
         """Return the environment of a shell after `eval "$(aurora-lab env)"`."""
-        inherited = {name: value for name, value in os.environ.items() if not name.startswith(("PG", "AWS_"))}
+        inherited = environment_without("PG", "AWS_")
         return {**inherited, **self.home.environment(self.info), "PGPASSWORD": PASSWORD}
 
     def create_cluster(self, instances: int = 1, prefix: str = "c", **params: Any) -> str:

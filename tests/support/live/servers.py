@@ -27,7 +27,7 @@ INITDB_OPTIONS = (
 TRUST_HBA = "host all all all trust\nhost replication all all trust\n"
 LEARNER_VARIABLES = {
     "PGPASSWORD": "the-learners",
-    "PGHOSTADDR": "192.0.2.1",
+    "PGHOSTADDR": "127.0.0.254",
     "AWS_SECRET_ACCESS_KEY": "the-learners",
 }
 """Variables of a learner's environment that no server may see."""

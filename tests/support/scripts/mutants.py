@@ -77,7 +77,7 @@ class MutantTarget(TortureTarget):
         command = [sys.executable, __file__, self._mutant, "--home", str(self.home.folder)]
         environment = {
             name: value for name, value in os.environ.items() if not name.startswith(("PG", "AWS_"))
-        }
+        } | {"AWS_EC2_METADATA_DISABLED": "true"}
         process = subprocess.Popen(
             [*command, "--runtime", "embedded", "--scale", str(CLOCK_SCALE)],
             stdin=subprocess.DEVNULL,

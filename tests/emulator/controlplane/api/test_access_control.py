@@ -22,7 +22,7 @@ from aurora_lab.emulator.controlplane.moto.mount import MotoMount
 from aurora_lab.emulator.endpoints import peers
 from support.api.fuzzing import authorization_header
 from support.api.stub_server import StubProvider, boto_client, call_wsgi, parse_xml_error, serve_providers
-from support.course.browser import CHROMIUM_ARGUMENTS, require_chromium
+from support.course.browser import CHROMIUM_ARGUMENTS, LOOPBACK_ONLY, require_chromium
 from support.other_user import run_as_user
 
 SERVICES = ("rds", "s3", "iam", "sqs")
@@ -200,7 +200,7 @@ def open_browser() -> Iterator[Page]:
     """Yield a page of a browser that resolves *.evil.example to 127.0.0.1."""
     path = require_chromium()
     with sync_playwright() as playwright:
-        rules = "--host-resolver-rules=MAP *.evil.example 127.0.0.1"
+        rules = f"--host-resolver-rules=MAP *.evil.example 127.0.0.1, {LOOPBACK_ONLY}"
         chromium = playwright.chromium.launch(executable_path=path, args=[*CHROMIUM_ARGUMENTS, rules])
         try:
             page = chromium.new_page()

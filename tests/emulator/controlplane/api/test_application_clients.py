@@ -23,6 +23,7 @@ from aurora_lab.emulator.controlplane.api.long_polling import WAITER_SLOTS, is_w
 from aurora_lab.emulator.controlplane.api.server import HttpServer
 from support.api.stub_server import boto_client, serve_providers
 from support.commands import run_command
+from support.environment import environment_without
 
 pytestmark = pytest.mark.extended
 
@@ -68,7 +69,7 @@ def server(clusters: FakeRds) -> Iterator[HttpServer]:
 
 def run_aws_cli(server: HttpServer, *arguments: str) -> subprocess.CompletedProcess[str]:
     """Run the AWS CLI as a learner would, pointed at `server` only by environment variables."""
-    inherited = {name: value for name, value in os.environ.items() if not name.startswith("AWS_")}
+    inherited = environment_without("AWS_")
     environment = inherited | {
         "AWS_ENDPOINT_URL": f"http://127.0.0.1:{server.port}",
         "AWS_ACCESS_KEY_ID": "AURORALABDUMMYKEY",
