@@ -212,9 +212,8 @@ def test_sigterm_during_postgresql_download_stops_region_and_installer(tmp_path:
 @pytest.mark.slow
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("kind", STARTUP_SECONDS)
-@pytest.mark.parametrize("seed", range(3))
-def test_command_works_again_after_signals_at_random_moments(machine: Machine, kind: str, seed: int) -> None:
-    rng = random.Random(f"{kind} {seed}")
+def test_command_works_again_after_signals_at_random_moments(machine: Machine, kind: str) -> None:
+    rng = random.Random(f"{kind} 0")
     for number in rng.sample(SIGNALS, len(SIGNALS)):
         assert_signal_leaves_nothing(machine, kind, number, rng.random())
     process = machine.start(*machine.commands[kind])

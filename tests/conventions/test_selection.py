@@ -35,6 +35,9 @@ def test_rest(): pass
     "lesson", [pytest.param("00", marks=pytest.mark.essential), "20", pytest.param("21", marks=pytest.mark.slow)]
 )
 def test_solution(lesson): pass
+@pytest.mark.extended
+@pytest.mark.included_in("test_rest")
+def test_part(): pass
 """,
     "lessons/test_lesson_21.py": """
 pytestmark = [
@@ -46,8 +49,8 @@ def test_wrong(): pass
 }
 DURATIONS = {"tests/console/test_app.py::test_long": 100, "tests/lessons/test_lesson_21.py::test_wrong": 40}
 DEFAULT = {"quick", "solution[00]"}
-CI = DEFAULT | {"guarantee", "runtime", "solution[20]"}
-ALL = CI | {"long", "container", "rest", "solution[21]", "wrong"}
+CI = DEFAULT | {"guarantee", "runtime", "solution[20]", "part"}
+ALL = CI - {"part"} | {"long", "container", "rest", "solution[21]", "wrong"}
 
 pytestmark = pytest.mark.extended
 
@@ -60,7 +63,7 @@ def project(tmp_path: Path) -> Path:
     files = {f"tests/{name}": f"import pytest{source}" for name, source in TEST_FILES.items()}
     files["tests/durations.json"] = json.dumps(DURATIONS)
     files["pytest.ini"] = (
-        "[pytest]\npythonpath = tests\nmarkers =\n slow\n extended\n essential\n containers\n"
+        "[pytest]\npythonpath = tests\nmarkers =\n slow\n extended\n essential\n containers\n included_in\n"
     )
     for name, text in files.items():
         (tmp_path / name).parent.mkdir(exist_ok=True)
@@ -72,7 +75,7 @@ def run_pytest(folder: Path, *options: str) -> str:
     plugins = ("-p", "support.plugins.scheduling", "-p", "support.plugins.selection", "-p", "xdist.plugin")
     environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
     result = run_command(
-        [sys.executable, "-m", "pytest", *plugins, "-p", "no:cacheprovider", "-rp", *options],
+        [sys.executable, "-m", "pytest", *plugins, "-rp", *options],
         cwd=folder,
         env={**environment, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"},
     )
@@ -91,9 +94,11 @@ def selected(folder: Path, *options: str) -> set[str]:
         ("tests", DEFAULT),
         ("--ci", CI),
         ("--all", ALL),
+        ("--all --last-failed", ALL | CI),
         ("--lesson 21", {"solution[21]", "wrong"}),
         ("tests/grader", {"rest", "solution[00]", "solution[20]", "solution[21]"}),
-        ("tests/grader --ci", {"solution[00]", "solution[20]"}),
+        ("tests/grader --ci", {"solution[00]", "solution[20]", "part"}),
+        ("tests/grader --essential", {"solution[00]"}),
         ("tests/lessons/test_lesson_21.py", {"wrong"}),
     ],
 )

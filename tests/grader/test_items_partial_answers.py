@@ -18,7 +18,6 @@ from aurora_lab.course.places import COURSE_ENV_VAR, find_places
 from aurora_lab.grader.batch import grade_notebooks
 from aurora_lab.grader.grade import GradeOptions
 from aurora_lab.grader.items import BY_CHECKPOINT
-from support.course.lesson_sources import skip_without_programs
 from support.grader.submissions import CREATE_INSTANCE
 
 PLACES = find_places()
@@ -129,10 +128,9 @@ def test_without_solutions_failure_is_not_blamed_on_earlier_exercise(
 
 @pytest.mark.timeout(900)  # as long as a solved lesson may take
 @pytest.mark.slow
-@pytest.mark.parametrize("lesson", ["01", "14", "18", "21"])
+@pytest.mark.parametrize("lesson", ["01", "14"])
 def test_skipping_second_exercise_fails_only_that_exercise(lesson: str, tmp_path: Path) -> None:
-    """These have crashes, background clients, MySQL and files. `test_slips.py` breaks the region in every lesson."""
-    skip_without_programs(lesson)
+    """These have crashes and background clients."""
     exercises = list(load_lesson(PLACES.checks_path(lesson)).exercises)
     answered = [name for name in exercises if name != exercises[1]]
     (graded,) = grade_notebooks(

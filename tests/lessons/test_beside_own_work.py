@@ -1,4 +1,4 @@
-"""Takes the lessons one after another in one region, which also has the user's own resources.
+"""Takes lessons one after another in one region, which also has the user's own resources.
 
 Each answer runs twice, so that the first run is undone. Then the lesson's cleanup is undone, and the lesson is set up
 anew. `-n 0` makes it one region for all.
@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import re
 from contextlib import ExitStack
-from fnmatch import fnmatchcase
 
 import pytest
 
@@ -19,15 +18,13 @@ from aurora_lab.course.kernel.lesson_names import LessonNames
 from aurora_lab.course.places import find_places
 from aurora_lab.testing.cluster import Login, ProgramCluster
 from support.course.learner_kernel import LearnerKernel
-from support.course.lesson_sources import skip_without_programs
 from support.live.region import MASTER_USERNAME, PASSWORD, start_local_region
+from support.plugins.resource_names import find_undeclared
 
 PLACES = find_places()
-GENERATED_NAME = re.compile(r"[0-9a-f]{8}|[0-9a-z]{26}|\d{13}|^branch-")
-EDITIONS = [(lesson, "ca812e08") for lesson in ("05", "12", "20")]
-"""Lessons of a release whose cleanups find their resources by name."""
-GIVEN_CELLS_RUN_TWICE = ("00", "01", "03", "06")
-"""Their given cells create, change and delete resources in all the ways that other lessons' do."""
+OLD_EDITION = ("12", "ca812e08")
+"""Its cleanup finds its resources by name."""
+GIVEN_CELLS_RUN_TWICE = "00"
 ROWS_SQL = "CREATE TABLE item AS SELECT generate_series(1, 100) AS id"
 FAMILY = {"DBParameterGroupFamily": "aurora-postgresql17", "Description": "own"}
 
@@ -87,7 +84,6 @@ def own():
 def solve(kernel, lesson, runs, refused_key=""):
     """Run all cells and checks. Return the problems, which include a name that the lesson doesn't declare."""
     names = LessonNames(kernel.region.home, lesson)
-    declared = [name.removesuffix(" in eu-west-1") for name in (*lesson.given_names, *lesson.asked_names)]
     problems = set()
 
     def run(cell_id):
@@ -100,10 +96,7 @@ def solve(kernel, lesson, runs, refused_key=""):
         assert not output.error, output.text
         assert not re.search(f"isn't lesson {lesson.id}'s|The lab can't undo|won't be able", output.text)
         assert names.claim() == []
-        for item in names.own:
-            is_declared = any(fnmatchcase(f"{item.noun} {item.name}", name) for name in declared)
-            if not is_declared and not GENERATED_NAME.search(item.name):
-                problems.add(f"undeclared: {item.noun} {item.name}")
+        problems.update(find_undeclared(lesson, (f"{item.noun} {item.name}" for item in names.own)))
 
     following = []
     for cell in kernel.cells:
@@ -118,7 +111,7 @@ def solve(kernel, lesson, runs, refused_key=""):
                 card = kernel.check(exercise)
                 problems.update([] if ": passed" in card else [card])
         elif cell.id not in following:
-            for _ in range(runs if lesson.id in GIVEN_CELLS_RUN_TWICE else 1):
+            for _ in range(runs if lesson.id == GIVEN_CELLS_RUN_TWICE else 1):
                 run(cell.id)
     return problems
 
@@ -127,18 +120,13 @@ def solve(kernel, lesson, runs, refused_key=""):
 @pytest.mark.parametrize(
     ("number", "edition"),
     [
-        *(
-            pytest.param(
-                number, "", id=number, marks=pytest.mark.extended if number == "00" else pytest.mark.slow
-            )
-            for number in PLACES.lesson_numbers()
-        ),
-        *(pytest.param(number, "", id=f"{number}-again", marks=pytest.mark.slow) for number in ("00", "05")),
-        *(pytest.param(*edition, marks=pytest.mark.slow) for edition in EDITIONS),
+        pytest.param("00", "", id="00", marks=pytest.mark.extended),
+        *(pytest.param(number, "", id=number, marks=pytest.mark.slow) for number in ("12", "20")),
+        pytest.param(*OLD_EDITION, marks=pytest.mark.slow),
     ],
 )
 def test_lesson_passes_and_leaves_the_users_resources_alone(own, number, edition):
-    skip_without_programs(number)
+    """Lessons 12 and 20 create and delete the most kinds of resources."""
     lesson = load_lesson(PLACES.checks_path(number))
     before = own.read()
     kernel = LearnerKernel(own.region, number, release=edition)
@@ -214,10 +202,10 @@ def take_names(own, lesson, cleanup):
 @pytest.mark.slow
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(
-    ("number", "edition"), [*((number, "") for number in ("00", "12", "14", "16", "20", "21")), *EDITIONS]
+    ("number", "edition"), [*((number, "") for number in ("00", "12", "14", "16", "20", "21")), OLD_EDITION]
 )
 def test_lesson_stops_at_the_card_if_the_user_has_its_names(own, number, edition):
-    """These lessons have each kind of name and cell. The test above finds an undeclared name in any lesson."""
+    """These lessons have each kind of name and cell. `test_lessons.py` finds an undeclared name in any lesson."""
     lesson = load_lesson(PLACES.checks_path(number))
     with ExitStack() as cleanup:
         cluster, read = take_names(own, lesson, cleanup)

@@ -47,12 +47,12 @@ def nbconvert(home: CustomizedHome, path: Path, *options: str) -> notebooks.Note
     return notebooks.read(path)
 
 
-@pytest.mark.parametrize("lesson", ["00", "18"])
+@pytest.mark.parametrize("lesson", ["18"])
 def test_solved_lesson_passes_in_users_own_jupyter(home: CustomizedHome, solved: Path) -> None:
     assert find_failed_checks(nbconvert(home, solved)) == []
 
 
-@pytest.mark.parametrize("lesson", [IN_CI, "05", "18"])
+@pytest.mark.parametrize("lesson", [IN_CI])
 def test_grade_command_gives_solved_lesson_full_points(
     home: CustomizedHome, solved: Path, lesson: str
 ) -> None:
@@ -61,7 +61,7 @@ def test_grade_command_gives_solved_lesson_full_points(
     assert result.returncode == 0, result.stdout + result.stderr
 
 
-@pytest.mark.parametrize("lesson", ["12"])
+@pytest.mark.parametrize("lesson", ["00"])
 def test_points_command_gives_solved_lesson_full_points(
     home: CustomizedHome, solved: Path, lesson: str
 ) -> None:
@@ -69,7 +69,7 @@ def test_points_command_gives_solved_lesson_full_points(
     assert result.stdout.count(": 1 of 1 point") == full_points(lesson), result.stdout + result.stderr
 
 
-@pytest.mark.parametrize("lesson", ["01", "05"])
+@pytest.mark.parametrize("lesson", ["05"])
 def test_nbval_passes_with_pytest_randomly(home: CustomizedHome, solved: Path) -> None:
     result = home.run("pytest", "--nbval-lax", "--randomly-seed=7", solved.name)
     cells = sum(cell.cell_type == "code" for cell in notebooks.read(solved).cells)

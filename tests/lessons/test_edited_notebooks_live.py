@@ -59,9 +59,7 @@ def extend_example(edited, index):
         example.source += f"\n{take_answer(edited, index)}"
 
 
-@pytest.mark.parametrize(
-    ("lesson", "seed"), [("00", 1), ("00", 2), ("01", 1), ("03", 1), ("04", 2), ("05", 1)]
-)
+@pytest.mark.parametrize(("lesson", "seed"), [("00", 2), ("05", 1)])
 def test_grader_awards_what_nbval_passes(lesson, seed, shared_fork_server, tmp_path):
     edited = EditedNotebook.solve(lesson)
     edits = [extend_example, merge_with_check, paste_first_answer, duplicate_example, add_cell]

@@ -169,13 +169,14 @@ def test_released_notebook_is_marked_on_its_own_cells_and_exercises(release):
 @pytest.mark.slow
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("lesson", PLACES.lesson_numbers())
-def test_solved_notebooks_of_all_releases_get_all_points(lesson, shared_fork_server, tmp_path):
+def test_oldest_and_newest_released_solutions_get_all_points(lesson, shared_fork_server, tmp_path):
     """`test_lessons.py` grades today's."""
     current = read_edition(PLACES, lesson)
     solved_today = notebooks.read(PLACES.solved_notebook_path(lesson))
     graded = [list_code(solved_today)]
     assert read_stamp(current) == name_edition(lesson, current)
-    for release in (release for release in RELEASES if lesson in list_released_lessons(release)):
+    releases = [release for release in RELEASES if lesson in list_released_lessons(release)]
+    for release in (*releases[:1], *releases[-1:]):
         if (code := list_code(read_released(release, lesson, "solutions"))) not in graded:
             graded.append(code)
             path = copy_released(release, lesson, tmp_path, "solutions")

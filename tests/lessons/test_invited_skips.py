@@ -23,8 +23,6 @@ from support.course.lesson_sources import GRADING_TEST_TIMEOUT_SECONDS, load_sou
 CATALOG = {entry.number: entry for entry in read_catalog(find_places().lessons)}
 INVITATION = re.compile(r"(?<!n't )\b(?:skip|leave out) (?:[^.]|\.\d)*", re.IGNORECASE)
 """Matches the rest of a sentence such as "You can skip 11.6 and 11.7"."""
-FOLDED_IN_BROWSER = ("00", "01", "02", "03", "05", "19")
-"""They invite only to skip optional sections, which `test_lessons_in_browser.py` leaves folded."""
 TIMEOUT_ERRORS = ("StillWaitingError", "TimeoutError", "WaiterError")
 
 
@@ -104,22 +102,12 @@ def test_skipped_exercise_is_not_next_on_cards_or_the_home_page(number: str) -> 
 
 @pytest.mark.slow
 @pytest.mark.timeout(GRADING_TEST_TIMEOUT_SECONDS)
-@pytest.mark.parametrize(
-    ("number", "manner"),
-    [
-        (number, manner)
-        for number in LESSONS
-        for manner in ("scroll_past", "shift_enter")
-        if manner == "shift_enter" or number not in FOLDED_IN_BROWSER
-    ],
-)
-def test_rest_of_the_lesson_works_after_every_invited_skip(number: str, manner: str) -> None:
+@pytest.mark.parametrize("number", LESSONS)
+def test_rest_of_the_lesson_works_after_every_invited_skip(number: str) -> None:
     """With Shift-Enter, the skipped cells run as they were handed out. They may fail, but not by timing out."""
     skip_without_programs(number)
     with start_learner_kernel(number) as kernel:
         for cell, is_skipped in mark_skipped_cells(number):
-            if is_skipped and manner == "scroll_past":
-                continue
             prepare = strip_solution if is_skipped else strip_solution_markers
             output = kernel.run(prepare(cell.source), cell.id)
             print(f"--- {cell.id}{' (skipped)' if is_skipped else ''}\n{output.text}")

@@ -21,7 +21,7 @@ from support.course import recordings
 from support.course.lesson_runs import grade_lesson
 from support.course.lesson_sources import GRADING_TEST_TIMEOUT_SECONDS
 from support.live.region import eventually
-from support.plugins import recorder
+from support.plugins import recorder, resource_names
 
 PLACES = find_places()
 LESSONS = {number: load_lesson(PLACES.checks_path(number)) for number in PLACES.lesson_numbers()}
@@ -57,6 +57,7 @@ def lessons(in_set: pytest.MarkDecorator, *numbers: str) -> list[object]:
 
 
 @pytest.mark.extended
+@pytest.mark.included_in("test_wrong_answers_fail_with_their_own_mistakes")
 @pytest.mark.parametrize("lesson", lessons(pytest.mark.essential, "00"))
 def test_solution_passes_with_full_points(
     lesson: str, shared: SharedResources, monkeypatch: pytest.MonkeyPatch
@@ -79,9 +80,10 @@ def test_wrong_answers_fail_with_their_own_mistakes(
 ) -> None:
     """Each exercise is tried unanswered, then with each wrong answer, and then with its solution."""
     monkeypatch.setenv(recorder.OUTPUT_VARIABLE, str(tmp_path / "recording.json"))
+    monkeypatch.setenv(resource_names.OUTPUT_VARIABLE, str(tmp_path / "names.txt"))
     if lesson in LARGE_SAVEPOINTS:
         shared = SharedResources(shared.templates)
-    results = grade_lesson(lesson, plugin=recorder.__name__, prove=True, shared=shared)
+    results = grade_lesson(lesson, plugins=(recorder, resource_names), prove=True, shared=shared)
     assert_full_points(lesson, results)
     assert [
         (result.item, result.name, result.seen)
@@ -97,6 +99,9 @@ def test_wrong_answers_fail_with_their_own_mistakes(
         # While a security group blocks a database, each card also says which rule is missing.
         or result.explanation.partition(" No inbound rule of security group ")[0] != answer.explanation
     ] == []
+    names = set((tmp_path / "names.txt").read_text(encoding="utf-8").splitlines())
+    assert names
+    assert resource_names.find_undeclared(LESSONS[lesson], names) == set()
     if pytestconfig.option.record:
         recordings.path_of(lesson).write_bytes(lzma.compress((tmp_path / "recording.json").read_bytes()))
 
@@ -112,8 +117,9 @@ def test_unanswered_lesson_earns_no_points(lesson: str, shared: SharedResources)
 
 
 @pytest.mark.containers
-@pytest.mark.parametrize("lesson", lessons(pytest.mark.extended, "00"))
+@pytest.mark.parametrize("lesson", [pytest.param("00", marks=pytest.mark.extended), "12", "15"])
 def test_solutions_pass_on_container_runtime(lesson: str, container_skip_reason: str | None) -> None:
+    """Restores and upgrades run the most tools in containers."""
     if container_skip_reason:
         pytest.skip(f"containers cannot run here: {container_skip_reason}")
     assert_full_points(lesson, grade_lesson(lesson, runtime="containers"))

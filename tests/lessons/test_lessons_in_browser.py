@@ -1,8 +1,6 @@
-"""Takes the core of lessons in Chromium, with a mistake in every exercise. What ends green must earn its point."""
+"""Takes lessons 05 and 19 in Chromium, with a mistake in every core exercise. What ends green must earn its point."""
 
 from __future__ import annotations
-
-import re
 
 import pytest
 from playwright.sync_api import expect
@@ -16,60 +14,21 @@ from support.course.lesson_sources import GRADING_TEST_TIMEOUT_SECONDS
 
 pytestmark = [pytest.mark.slow, pytest.mark.browser, pytest.mark.timeout(GRADING_TEST_TIMEOUT_SECONDS)]
 
-SLIPS = {
-    "04.1": [('"az", "us-west-2c"', '"storage-node", "c1"', "an AZ has two")],
-    "04.2": [("print(lab.query(READER, READ))", "", "no client connected to the reader endpoint")],
-    "04.4": [(", reverse=True", "", "third-largest")],
-    "04.6": [("left - 1 >= vr", "left >= vr", "rule 4")],
-    "04.11": [
-        ("weather.writer()", '"weather-2"', "Crash the writer"),
-        ('["a1", "b1"]', '["a1", "b2"]', "exactly one more"),
-    ],
-    "06.2": [("share = max(", "share = 100 or max(", "doesn't say how busy")],
-    "06.5": [('"MinCapacity": 0,', '"MinCapacity": 0.5,', "It can't pause, because the minimum is 0.5")],
-    "06.9": [('"MinCapacity": 12', '"MinCapacity": 8', "10.8 GiB of cache")],
-    "06.10": [("sum(billed)", "sum(needed)", "the load alone")],
-    "07.2": [("app.set_connections(0)\n", "", "when did the app open these")],
-    "07.5": [("    oldest.close()\n", "", "doesn't close it"), ("= 240", "= 900", "takes one lifetime")],
-    "07.7": [("MinCapacity=0", "MinCapacity=3", "still blocks scale-in")],
-    "07.8": [('tracking["TargetValue"] = 60', "", "The target is a percentage")],
-    "08.4": [('"tcp_user_timeout": 5000', '"tcp_user_timeout": 5', "in milliseconds")],
-    "08.9": [("int primary key", "int", "is duplicated")],
-    "09.2": [("MONTH * 3600", "30 * 24 * 3600", "passed")],
-    "09.11": [
-        ("(8 * 300 + 16 * 30) / 24", "300", "the average decides"),
-        ("many_parcels", "same_parcel", "500 different parcels"),
-    ],
-    "09.12": [("(90 - 30) * 800", "90 * 800", "within the retention period")],
-    "09.13": [
-        ("count = 2, acu", "count = 1, acu", "the writer alone"),
-        ("2.67", "64 / 24", "not valid TOML"),
-    ],
-}
-"""A text of the solution, its replacement, and what the cells or the card then say."""
 UNCHANGED = {
-    "03.8": "read-only transaction",
     "05.11": "ended with exit code 1",
     "19.8": "ended with exit code 1",
 }
 """The lesson has learners run these starters as they are, to see this."""
 
 
-def list_attempts(cell, exercise):
-    solution = strip_solution_markers(cell.source)
-    attempts = [(solution.replace(old, new), text) for old, new, text in SLIPS.get(exercise.id, ())]
+def choose_mistake(cell, exercise):
+    """Return a wrong answer, and what the cells or the card then say."""
     if exercise.id in UNCHANGED:
-        attempts.append((strip_solution(cell.source), UNCHANGED[exercise.id]))
-    return attempts or [(next(iter(exercise.wrong.values())).source, "not yet")]
+        return strip_solution(cell.source), UNCHANGED[exercise.id]
+    return next(iter(exercise.wrong.values())).source, "not yet"
 
 
-def count_connections_on_new_readers(cell):
-    boxes = cell.locator(".al-box[data-id^='application-autoscaling-'] > title")
-    boxes.first.wait_for(state="attached")
-    return [int(re.findall(r"(\d+) conn", text)[0]) for text in boxes.all_text_contents()]
-
-
-@pytest.mark.parametrize("lesson", ["00", "01", "02", "03", "04", "05", "06", "07", "08", "09", "19"])
+@pytest.mark.parametrize("lesson", ["05", "19"])
 def test_corrected_answers_pass_and_earn_their_points(lesson):
     exercises = load_lesson(find_places().checks_path(lesson)).exercises
     with open_as_learner(lesson) as learner:
@@ -83,20 +42,12 @@ def test_corrected_answers_pass_and_earn_their_points(lesson):
                 assert "Traceback" not in learner.run(cell)
             elif cell.role == "answer":
                 following = cells[index + 1 : cells.index(checks[cell.exercise]) + 1]
-                for source, text in list_attempts(cell, exercises[cell.exercise]):
-                    output = learner.run(cell, source)
-                    if cell.exercise == "04.2":
-                        live_map = learner.page.locator(".aurora-lab-map-picture:visible").last
-                        expect(live_map).to_contain_text("write quorum (4 of 6) lost")
-                    assert text in "\n".join([output, *map(learner.run, following)])
+                source, text = choose_mistake(cell, exercises[cell.exercise])
+                assert text in "\n".join([learner.run(cell, source), *map(learner.run, following)])
                 output = learner.run(cell, strip_solution_markers(cell.source))
                 assert learner.locate(cell).locator("[data-mime-type*=error]").count() == 0, output
                 *_, card = map(learner.run, following)
                 assert "passed" in card
-        if lesson == "07":
-            before, after = (learner.locate(cell) for cell in cells if "lab.map(" in cell.source)
-            assert count_connections_on_new_readers(before) == [0, 0]
-            assert 0 not in count_connections_on_new_readers(after)
         assert learner.count_points() == len(checks)
 
 

@@ -1,26 +1,28 @@
 """Tests how checks treat slips, which are small errors in a correct answer.
 
 A check must accept the answer or name the slip. It must refuse constants.
-`support/plugins/slips.py` tries each slip on every exercise.
+Checks don't change the region, so most slips can be judged on the solution's recording.
 """
 
 from __future__ import annotations
 
 import importlib
 import json
-from pathlib import Path
-from typing import Any
 
 import pytest
 
+from aurora_lab.compat.old_notebooks import EDITION_EVIDENCE
 from aurora_lab.course.checking.verdicts import CHECK_CRASHED
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.region_view import RegionView
+from support.course import slips
 from support.course.lesson_runs import grade_lesson
 from support.course.lesson_sources import GRADING_TEST_TIMEOUT_SECONDS
+from support.course.recordings import SOLUTION, ReplayView, load_case
+from support.course.replay import replay_edited
 from support.live.region import start_local_region
-from support.plugins import slips
+from support.plugins import second_run
 
 PLACES = find_places()
 LESSONS = {number: load_lesson(PLACES.checks_path(number)) for number in PLACES.lesson_numbers()}
@@ -37,11 +39,10 @@ EXERCISE_FORMAT_MISTAKES = {
     "14.5": {"other-shape"},
 }
 """Mistakes that are specific to one exercise, and are also about a value's format."""
-SECOND_RUN_MISTAKES = {
-    "08.6": {"twice"},
-    "09.3": {"measured-too-late"},
-}
+SECOND_RUN_MISTAKES = {"09.3": {"measured-too-late"}}
 """Known wrong answers whose explanation is also accurate when the correct answer has been run twice."""
+UNRECORDED_IF_RENAMED = {"10.5", "15.5", "10.4"}
+"""If their cluster is missing, these checks read its events, which the recording lacks."""
 OPTIONAL_VARIABLES = {"01.8", "02.3", "05.10", "06.9", "11.3", "12.6", "14.6", "14.7", "19.7", "20.1"}
 """Exercises that are decided by the region's state. Their variables only refine the card, or tell editions apart."""
 
@@ -116,35 +117,63 @@ def test_require_cluster_detects_rename_and_suggests_working_fix() -> None:
         assert COMMON.require_cluster(view, name)["DBClusterIdentifier"] == name
 
 
+def read_variables(exercise):
+    evidence = load_case(exercise.id, SOLUTION).evidence
+    return {name: value for name, value in evidence.items() if name != EDITION_EVIDENCE}
+
+
+@pytest.mark.parametrize("lesson", LESSONS)
+def test_value_in_another_format_passes_or_gets_a_card_about_its_format(lesson):
+    for exercise in LESSONS[lesson].exercises.values():
+        for name, value in read_variables(exercise).items():
+            for slip, (applies_to, convert) in slips.FORMAT_SLIPS.items():
+                if applies_to(value):
+                    verdict = replay_edited(exercise.id, {}, **{name: convert(value)})
+                    assert verdict.passed or is_about_format(verdict, name), (slip, name, verdict)
+
+
+def is_about_format(verdict, variable):
+    mistakes = FORMAT_MISTAKES | EXERCISE_FORMAT_MISTAKES.get(verdict.exercise, set())
+    return verdict.name in mistakes and variable in verdict.seen
+
+
+@pytest.mark.parametrize("lesson", LESSONS)
+def test_constants_fail_without_crashing_the_check(lesson):
+    for exercise in LESSONS[lesson].exercises.values():
+        variables = read_variables(exercise)
+        for slip, convert in slips.CONSTANT_SLIPS.items():
+            if (constants := {name: convert(value) for name, value in variables.items()}) != variables:
+                verdict = replay_edited(exercise.id, {}, **constants)
+                assert verdict.name != CHECK_CRASHED, (slip, verdict)
+                assert not verdict.passed or exercise.id in OPTIONAL_VARIABLES, (slip, verdict)
+
+
+@pytest.mark.parametrize("lesson", LESSONS)
+def test_renamed_cluster_passes_or_is_named_as_the_cause(lesson, monkeypatch):
+    methods = {
+        "cluster": lambda _view, _name: None,
+        "instances": lambda _view, _name: {},
+        "find_renamed_cluster": lambda _view, name: f"{name}-new",
+    }
+    for name, method in methods.items():
+        monkeypatch.setattr(ReplayView, name, method, raising=False)
+    for exercise in LESSONS[lesson].exercises.values():
+        if exercise.id not in UNRECORDED_IF_RENAMED:
+            verdict = replay_edited(exercise.id, {})
+            assert verdict.passed or verdict.name == "renamed", verdict
+
+
 @pytest.mark.slow
 @pytest.mark.timeout(GRADING_TEST_TIMEOUT_SECONDS)
-@pytest.mark.parametrize("lesson", LESSONS)
-def test_slips_pass_or_get_accurate_mistake(
-    lesson: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """An answer's second run may break the region, so this also shows that an earlier failure costs no points."""
-    monkeypatch.setenv(slips.OUTPUT_VARIABLE, str(tmp_path / "verdicts"))
-    results = grade_lesson(lesson, plugin=slips.__name__)
+@pytest.mark.parametrize("lesson", ["05", "09"])
+def test_second_run_of_a_correct_answer_is_not_taken_for_a_known_mistake(lesson, tmp_path, monkeypatch):
+    """A second run may break the region, so this also shows that an earlier failure costs no points."""
+    monkeypatch.setenv(second_run.OUTPUT_VARIABLE, str(tmp_path / "verdicts"))
+    results = grade_lesson(lesson, plugins=[second_run])
     assert [(result.exercise, result.seen) for result in results if not result.passed] == []
     verdicts = [json.loads(line) for line in (tmp_path / "verdicts").read_text().splitlines()]
-    for slip in (slips.CLUSTER_RENAMED, slips.RUN_TWICE):
-        tried = [verdict["exercise"] for verdict in verdicts if verdict["slip"] == slip]
-        assert sorted(tried) == sorted(LESSONS[lesson].exercises)
-    assert [verdict for verdict in verdicts if not is_accurate(verdict)] == []
-
-
-def is_accurate(verdict: dict[str, Any]) -> bool:
-    exercise, name = verdict["exercise"], verdict["name"]
-    if verdict["slip"] in slips.CONSTANT_SLIPS:
-        return exercise in OPTIONAL_VARIABLES if verdict["passed"] else name != CHECK_CRASHED
-    if verdict["passed"]:
-        return True
-    if verdict["slip"] == slips.CLUSTER_RENAMED:
-        return bool(name == "renamed")
-    if verdict["slip"] == slips.RUN_TWICE:
-        blamed = {CHECK_CRASHED, *LESSONS[exercise[:2]][exercise].wrong}
-        return name not in blamed - SECOND_RUN_MISTAKES.get(exercise, set())
-    return (
-        name in FORMAT_MISTAKES | EXERCISE_FORMAT_MISTAKES.get(exercise, set())
-        and verdict["variable"] in verdict["seen"]
-    )
+    assert sorted(verdict["exercise"] for verdict in verdicts) == sorted(LESSONS[lesson].exercises)
+    for verdict in verdicts:
+        exercise = verdict["exercise"]
+        blamed = {CHECK_CRASHED, *LESSONS[lesson][exercise].wrong} - SECOND_RUN_MISTAKES.get(exercise, set())
+        assert verdict["name"] not in blamed, verdict

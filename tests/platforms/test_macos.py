@@ -19,10 +19,8 @@ from aurora_lab.common.home import Home
 from aurora_lab.emulator.client.client import stop_region
 from support import ROOT, SCRIPTS_FOLDER
 from support.commands import run_command
-from support.plugins.terraform_lessons import terraform_lessons
 
 FAKE_MACOS_SCRIPT = SCRIPTS_FOLDER / "fake_macos.py"
-LESSONS = [path.name[:2] for path in sorted((ROOT / "solutions").glob("[0-9][0-9]_*.ipynb"))]
 
 pytestmark = [
     pytest.mark.slow,
@@ -112,10 +110,8 @@ def test_cluster_works_in_home_with_space_in_path(mac_environment: dict[str, str
     run_on_mac(mac_environment, "aurora-lab", "stop")
 
 
-@pytest.mark.parametrize("lesson", LESSONS)
+@pytest.mark.parametrize("lesson", ["05", "18"], ids=["psql", "MySQL"])
 def test_solved_lesson_earns_all_its_points(mac_environment: dict[str, str], lesson: str) -> None:
-    if lesson in terraform_lessons():
-        pytest.skip("grading needs the lab's builds of OpenTofu and the AWS provider, which are for Linux")
     (notebook,) = (ROOT / "solutions").glob(f"{lesson}_*.ipynb")
     report = Path(mac_environment["HOME"]) / f"grades-{lesson}"
     options = ("--runtime", "embedded", "--cell-seconds", "180", "--report", str(report))

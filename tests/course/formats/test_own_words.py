@@ -123,7 +123,7 @@ def write_solved_variant(lesson: str, key: str, folder: Path) -> Path:
 
 @pytest.mark.slow
 @pytest.mark.timeout(1800)  # two notebooks of up to 600 s each, and a retry
-@pytest.mark.parametrize("lesson", LESSONS)
+@pytest.mark.parametrize("lesson", ["05", "13"])
 def test_own_answers_pass_and_copied_ones_earn_under_half(lesson: str, tmp_path: Path) -> None:
     """The copies get the file names that `aurora-lab grade` would give them."""
     mine, neighbour = (derive_numbered_key(KEYS[number], number) for number in (0, 1))

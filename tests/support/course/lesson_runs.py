@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
+from types import ModuleType
 from typing import Any
 
 import pytest
@@ -19,13 +21,14 @@ OPTIONS = grade.GradeOptions(runtime="embedded", scale=50.0, cell_timeout_second
 
 
 def grade_lesson(
-    lesson: str, notebook: Path | None = None, *, plugin: str = "", **options: Any
+    lesson: str, notebook: Path | None = None, *, plugins: Sequence[ModuleType] = (), **options: Any
 ) -> list[grade.Result]:
-    """Grade the solved notebook, or another one. `plugin` is a module of `support` for the grader's pytest."""
+    """Grade the solved notebook, or another one. `plugins` are modules of `support` for the grader's pytest."""
     skip_without_programs(lesson)
     with pytest.MonkeyPatch.context() as patch:
-        if plugin:
-            patch.setattr(grade, "PYTEST_PLUGINS", (*grade.PYTEST_PLUGINS, plugin))
+        if plugins:
+            names = (plugin.__name__ for plugin in plugins)
+            patch.setattr(grade, "PYTEST_PLUGINS", (*grade.PYTEST_PLUGINS, *names))
             patch.setenv("PYTHONPATH", str(TESTS_FOLDER))
             # A pytest from the fork server would ignore that variable.
             patch.setattr(grade, "run_pytest", lambda *arguments: run_pytest(*arguments[:-1], server=None))

@@ -21,6 +21,7 @@ LESSON_PARAMETERS = ("lesson", "number", "exercise", "exercise_id")
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("general")
+    group.addoption("--essential", action="store_true", help="run the default set of a file or a folder")
     group.addoption("--ci", action="store_true", help="run the tests of `.ci/run`")
     group.addoption("--all", action="store_true", help="run all tests, which takes hours")
     group.addoption("--lesson", metavar="NN", help="run all tests of one lesson, and no others")
@@ -31,6 +32,8 @@ def requested_set(config: pytest.Config) -> int:
         return ALL
     if config.option.ci:
         return CI
+    if config.option.essential:
+        return DEFAULT
     paths = {(config.invocation_params.dir / argument).resolve() for argument in config.args}
     is_whole_suite = config.args_source is not pytest.Config.ArgsSource.ARGS or any(
         (config.rootpath / "tests").is_relative_to(path) for path in paths
@@ -57,6 +60,17 @@ def lessons_of(item: pytest.Item) -> Iterable[str]:
     in_name = re.search(r"lesson((?:_\d\d)+)", item.path.name)
     from_file = in_name[1].split("_") if in_name else []
     return [value[:2] for value in values if isinstance(value, str)] or from_file
+
+
+def drop_included(items: list[pytest.Item]) -> list[pytest.Item]:
+    """Leave out a test with the mark `included_in` if the test that it names runs with the same parameters."""
+    ids = {item.nodeid for item in items}
+    return [
+        item
+        for item in items
+        if not (mark := item.get_closest_marker("included_in"))
+        or item.nodeid.replace(item.originalname, mark.args[0]) not in ids
+    ]
 
 
 @cache
@@ -94,6 +108,9 @@ def pytest_collection_modifyitems(
         and not item.get_closest_marker(other_users_mark)
         and (not lesson or lesson.zfill(2) in lessons_of(item))
     ]
+    # A rerun of the failed tests selects them later, and must find each one.
+    if not config.getoption("lf", False):
+        wanted = drop_included(wanted)
     kept = scheduling.select_shard(wanted, *config.option.shard)
     config.hook.pytest_deselected(items=list(set(items).difference(kept)))
     items[:] = scheduling.longest_first(kept)

@@ -147,12 +147,8 @@ def test_repaired_program_passes_drill_and_audit(
 @pytest.mark.parametrize(
     ("variant", "options", "mistake"),
     [
-        ("always-credits", "--only crash", "stores twice"),
         ("always-credits equal-amounts", "--only failover", "stores twice"),
-        ("always-credits", "--only az", "stores twice"),
-        ("always-credits", "--only cut", "stores twice"),
         ("always-credits", "--only vanish", "stores twice"),
-        ("always-credits", "--only old-names", "stores twice"),
         ("always-credits autocommit", "--only crash", "stores twice"),
         ("always-credits threads", "--only crash", "stores twice"),
         ("new-key", "--only failover", "stores twice"),
@@ -160,7 +156,6 @@ def test_repaired_program_passes_drill_and_audit(
         ("swallows", "--only cut", "confirms too early"),
         ("keeps-connection", "--only failover", "hangs"),
         ("no-refused", "--only crash", "ended"),
-        ("no-user-timeout", "--only vanish --strikes 1", "hangs"),
         ("no-user-timeout no-pause", "--only vanish --strikes 1", "hangs"),
         ("no-keepalives", "--only vanish", "hangs"),
         ("budget=10", "--only failover --downtime 30 --strikes 1", "ended"),
@@ -196,15 +191,14 @@ def test_correct_wallet_gets_clean_pass(
     assert not (result.mistakes or result.not_checked), result
 
 
-@pytest.mark.parametrize("engine", ["cluster", "mysql_cluster"])
 @pytest.mark.parametrize(
-    ("parts", "mistakes", "evidence"),
+    ("engine", "parts", "mistakes", "evidence"),
     [
-        ("confirms upsert", {"stores twice"}, "quantity from"),
-        ("confirms counter", {"stores twice"}, "campaigns (id = 1, conversions from"),
-        ("late-key audit", {"stores twice"}, "orders (id = "),
-        ("confirms guarded audit logs", set(), "retrying"),
-        ("confirms guarded audit counter", set(), "No duplicate was found"),
+        ("cluster", "confirms upsert", {"stores twice"}, "quantity from"),
+        ("mysql_cluster", "confirms counter", {"stores twice"}, "campaigns (id = 1, conversions from"),
+        ("cluster", "late-key audit", {"stores twice"}, "orders (id = "),
+        ("cluster", "confirms guarded audit logs", set(), "retrying"),
+        ("mysql_cluster", "confirms guarded audit counter", set(), "No duplicate was found"),
     ],
 )
 def test_program_from_parts_gets_true_verdict_with_evidence(

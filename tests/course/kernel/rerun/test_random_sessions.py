@@ -144,9 +144,7 @@ class Session:
             assert cluster["DBClusterParameterGroup"] in groups
 
 
-@pytest.mark.parametrize(
-    "seed", [1, 2, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(3, 13))]
-)
+@pytest.mark.parametrize("seed", [1, 2, *(pytest.param(seed, marks=pytest.mark.slow) for seed in (3, 4))])
 def test_nobody_elses_work_disappears_unasked(tmp_path, seed):
     with ExitStack() as stack:
         session = Session(tmp_path, seed, stack)

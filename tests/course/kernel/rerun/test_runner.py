@@ -234,6 +234,7 @@ def test_only_the_cells_own_settings_and_events_are_undone(lab, shop):
     assert not [event for event in lab.region.store.events() if event["SourceIdentifier"] == "undone"]
 
 
+@pytest.mark.essential
 def test_variables_of_the_first_run_are_gone_if_the_second_raises(kernel):
     kernel.run("1", "missing = len(lab.names('DBCluster'))")
     kernel.run("1", "lab.no_such_method(); missing = 1")

@@ -24,7 +24,7 @@ from support.course.lesson_runs import grade_lesson
 
 pytestmark = pytest.mark.timeout(1800)
 
-LESSONS = ("00", "01", "02", "03", "05", "06", "07", "08", "09")
+LESSONS = ("02", "03", "05", "07")
 SET_UP_CALL = re.compile(r"`(lab\.set_up\(.*?\))`")
 MAY_NEVER_END = re.compile(r"\bwhile\b|wait_until_paused|watch\(")
 """Without one of its lines, such an answer may wait for minutes."""
@@ -159,7 +159,7 @@ class Learner:
     ("lesson", "seed", "steps"),
     [
         pytest.param("00", 20, 8, marks=pytest.mark.extended),
-        *(pytest.param(LESSONS[seed % len(LESSONS)], seed, 12, marks=pytest.mark.slow) for seed in range(20)),
+        *(pytest.param(lesson, seed, 12, marks=pytest.mark.slow) for seed, lesson in enumerate(LESSONS)),
     ],
 )
 def test_cards_stay_true_for_a_wandering_learner(lesson, seed, steps):

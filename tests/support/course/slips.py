@@ -1,26 +1,10 @@
-"""A pytest plugin that tries slips on a solved notebook. A slip is a small error in a correct answer.
-
-Checks don't change the region, so a slip can be judged on the state that the solution has left, without running a cell.
-"""
+"""Slips, which are small errors in a correct answer's variables."""
 
 from __future__ import annotations
 
 import json
-import os
-from collections.abc import Callable, Generator, Iterator
-from contextlib import suppress
-from pathlib import Path
+from collections.abc import Callable
 from typing import Any
-
-import pytest
-
-from aurora_lab.course.checking.verdicts import Verdict, run_check
-from aurora_lab.course.region_view import Document, RegionView
-from aurora_lab.grader.items import CellAbortedError, ExerciseItem
-
-OUTPUT_VARIABLE = "AURORA_LAB_TEST_SLIPS"
-"""The environment variable with the path of the verdicts' file, which has one JSON object a line."""
-CLUSTER_RENAMED, RUN_TWICE = "the cluster was renamed", "the answer is run a second time"
 
 
 def is_number(value: Any) -> bool:
@@ -106,52 +90,3 @@ CONSTANT_SLIPS: dict[str, Callable[[Any], Any]] = {
     ),
 }
 """Answers that skip the work: each converts all of an exercise's variables. No check may pass them."""
-
-
-class RenamedClustersView(RegionView):
-    """A view of the region as if all its clusters had been renamed."""
-
-    def cluster(self, identifier: str) -> Document | None:  # noqa: ARG002
-        return None
-
-    def instances(self, cluster: str) -> dict[str, Document]:  # noqa: ARG002
-        return {}
-
-    def find_renamed_cluster(self, identifier: str) -> str | None:
-        return super().cluster(identifier) and f"{identifier}-new"
-
-
-def try_slips(item: ExerciseItem) -> Iterator[tuple[str, str, Verdict]]:
-    """Yield each slip, the variable that it was applied to, and the verdict."""
-    notebook: Any = item.notebook
-    exercise, view = item.exercise, notebook.view
-    evidence = notebook.environment.read_evidence(exercise.id)
-    for name, value in evidence.items():
-        for slip, (applies_to, convert) in FORMAT_SLIPS.items():
-            if applies_to(value):
-                yield slip, name, run_check(exercise, view, {**evidence, name: convert(value)})
-    for slip, convert in CONSTANT_SLIPS.items():
-        constants = {name: convert(value) for name, value in evidence.items()}
-        if constants != evidence:
-            yield slip, "", run_check(exercise, view, constants)
-    yield (
-        CLUSTER_RENAMED,
-        "",
-        run_check(exercise, RenamedClustersView(view.info, notebook.region.home.ca_file), evidence),
-    )
-    with suppress(CellAbortedError):
-        notebook.run_cells([*item.block.answer, *item.block.after_answer])
-    yield RUN_TWICE, "", notebook.check_exercise(exercise)
-    # Mark the exercise as unsolved, because the second run may have broken the region. The grader can then start a
-    # new region for the next exercise.
-    notebook.first_unsolved = exercise.id
-
-
-@pytest.hookimpl(wrapper=True)
-def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
-    """Try the slips after an exercise has passed."""
-    yield
-    if isinstance(item, ExerciseItem):
-        with Path(os.environ[OUTPUT_VARIABLE]).open("a") as file:
-            for slip, variable, verdict in try_slips(item):
-                print(json.dumps({"slip": slip, "variable": variable, **verdict.as_dict()}), file=file)
