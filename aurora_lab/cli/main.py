@@ -16,8 +16,8 @@ from aurora_lab.cli.commands import COMMANDS, COMMANDS_BY_AUDIENCE
 from aurora_lab.cli.encoding import enable_transliteration
 from aurora_lab.cli.errors import CommandError, explain_os_error, log_traceback
 from aurora_lab.cli.options import home_option
-from aurora_lab.cli.signals import handle_signals
 from aurora_lab.common.environment import isolated_environment
+from aurora_lab.common.signals import handle_signals
 
 ISOLATED_COMMANDS = frozenset({"bench", "bill", "build", "grade", "points", "torture"})
 """Commands that run without the user's AWS and database client settings. They call a region from this process, and

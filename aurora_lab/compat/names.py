@@ -5,10 +5,12 @@ MODULE_NAMES = {
     "course.checking.checker": {
         "CHECK_FAILED_ITSELF": "aurora_lab.course.checking.verdicts:CHECK_CRASHED_PREFIX"
     },
-    "course.overview.classroom": {
+    "workshop.progress": {
         "as_json": "teacher_view_json",
         "chosen": "select_lesson",
-        "end_regions": "stop_regions",
+        "end_regions": "aurora_lab.workshop.one_server:stop_regions",
+        "record_typed_name": "aurora_lab.common.learner_folders:record_typed_name",
+        "stop_regions": "aurora_lab.workshop.one_server:stop_regions",
         "for_the_room": "projector_view_json",
         "homes": "learner_homes",
         "look": "read_class_status",
@@ -76,7 +78,7 @@ MODULE_NAMES = {
 CLASS_ATTRIBUTES = {
     "course.exercises": {"Lesson": {"begin": "setup_cell", "mysql": "needs_mysql"}},
     "course.lab": {"Lab": {"follow": "track_evidence", "notice": "record_evidence"}},
-    "course.overview.classroom": {
+    "workshop.progress": {
         "Attempts": {"at": "last_attempt_at"},
         "LearnerStatus": {"at": "current_exercise", "done": "is_done", "night": "shift"},
     },

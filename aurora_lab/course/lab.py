@@ -81,8 +81,8 @@ from aurora_lab.course.scenarios.faults import inject_fault
 from aurora_lab.course.scenarios.helpers import LabHelpers
 from aurora_lab.course.scenarios.mysql_helpers import MySqlHelpers
 from aurora_lab.course.views.live_map import LiveMap, LiveMapManager
+from aurora_lab.course.views.map_model import LiveState
 from aurora_lab.course.views.map_state import fetch_map_state
-from aurora_lab.course.views.text_map import LiveState
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
 

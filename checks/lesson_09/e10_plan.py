@@ -110,9 +110,8 @@ def check_cheapest_plan(_region: RegionView, evidence: Evidence) -> Passed:
     try:
         if not isinstance(text, str):
             raise PlanError(f"`plan` holds {str(text)[:100]}, but it has to be text, in TOML.")
-        if (
-            "cluster" not in text and text.strip()
-        ):  # only the two choices, since the workload is the same in all
+        # Only the two choices, since the workload is the same in all.
+        if "cluster" not in text and text.strip():
             text = f"[cluster]\n{_WORKLOAD}{text}"
         usage = read_plan(text, "`plan`").cluster
         if usage is None:

@@ -46,7 +46,7 @@ hub:
   extraConfig:
     class: |
       from pathlib import Path
-      from aurora_lab.cli.teaching.hub_config import configure_class
+      from aurora_lab.workshop.hub_config import configure_class
       address = os.environ["POD_IP"]
       host = f"[{address}]" if ":" in address else address
       configure_class(c, Path("/srv/jupyterhub/class"), f"http://{host}:10101")

@@ -13,9 +13,9 @@ import pytest
 
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import explain_os_error
-from aurora_lab.cli.learning import jupyter
 from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.emulator.client import client
+from aurora_lab.jupyter import server
 from support import marks
 from support.fakes.lab_api import RunCli
 from support.fakes.script import patch_everywhere, patch_imports
@@ -38,7 +38,7 @@ def test_home_that_cannot_be_created_suggests_home_option(
     run_cli: RunCli, tmp_path: Path, command: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # `open` would go on importing JupyterLab in the background.
-    patch_everywhere(monkeypatch, jupyter, import_lab_app=lambda: None)
+    patch_everywhere(monkeypatch, server, import_lab_app=lambda: None)
     (tmp_path / "file").touch()
     result = run_cli(*command, "--home", str(tmp_path / "file" / "home"))
     assert result.exit_code == 1

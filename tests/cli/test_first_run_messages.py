@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.cli.learning import jupyter
 from aurora_lab.cli.region.doctor import check_ports
 from aurora_lab.common.home import Home
 from aurora_lab.emulator.client import client
 from aurora_lab.grader.sandbox.process import ProcessSandbox
+from aurora_lab.jupyter import server
 from support import marks
 from support.fakes.lab_api import RunCli, StubLabApi
 from support.fakes.script import patch_everywhere
@@ -28,7 +28,7 @@ def test_serve_prints_url_between_instruction_and_ctrl_c_hint(
         on_ready = args[-1]
         on_ready("http://127.0.0.1:8888/lab")
 
-    patch_everywhere(monkeypatch, jupyter, serve_jupyterlab=serve)
+    patch_everywhere(monkeypatch, server, serve_jupyterlab=serve)
     patch_everywhere(monkeypatch, client, stop_region=lambda home: None)  # noqa: ARG005 - the real signature
     lines = run_cli("serve", "--port", "8899").stdout.splitlines()
     assert lines[-3].endswith("Open this address in your browser:")

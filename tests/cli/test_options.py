@@ -13,7 +13,7 @@ import pytest
 
 from aurora_lab.cli import context, drill
 from aurora_lab.cli.authoring import build as authoring_build
-from aurora_lab.cli.learning import checkpoint, jupyter, points_cards, single_exercise
+from aurora_lab.cli.learning import checkpoint, points_cards, single_exercise
 from aurora_lab.cli.learning import open as open_module
 from aurora_lab.cli.main import main
 from aurora_lab.cli.region import aws, console
@@ -21,6 +21,7 @@ from aurora_lab.cli.teaching import classroom
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
+from aurora_lab.jupyter import server
 from aurora_lab.testing import mysql_client
 from aurora_lab.testing.drill import run as drill_run
 from aurora_lab.testing.drill.outcome import Limits
@@ -100,14 +101,14 @@ def test_workspace_selects_the_folder_of_notebooks(command, call_of, monkeypatch
 
 @pytest.mark.usefixtures("no_region")
 def test_serve_listens_on_the_given_address(call_of, monkeypatch):
-    patch_everywhere(monkeypatch, jupyter, reserve_port=nullcontext)
-    assert call_of(jupyter, "serve_jupyterlab", "serve", "--ip", "127.0.0.2").kwargs["ip"] == "127.0.0.2"
+    patch_everywhere(monkeypatch, server, reserve_port=nullcontext)
+    assert call_of(server, "serve_jupyterlab", "serve", "--ip", "127.0.0.2").kwargs["ip"] == "127.0.0.2"
 
 
 @pytest.mark.usefixtures("no_region")
 @pytest.mark.parametrize("options", [[], ["--yes"]])
 def test_open_removes_clusters_unasked_only_with_yes(options, call_of, monkeypatch):
-    patch_everywhere(monkeypatch, jupyter, import_lab_app=Mock())
+    patch_everywhere(monkeypatch, server, import_lab_app=Mock())
     monkeypatch.setattr(open_module, "update_home_page", Mock())
     patch_everywhere(
         monkeypatch, single_exercise, write_exercise_notebook=Mock(return_value=("alone.ipynb", None))

@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.cli.learning.course_server import find_next_exercises
 from aurora_lab.common.home import Home
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.learning_paths import LEARNING_PATHS, LearningPath
@@ -19,6 +18,7 @@ from aurora_lab.course.overview.progress_cards import (
 )
 from aurora_lab.course.places import find_places, read_catalog, read_learner_catalog
 from aurora_lab.course.records.progress import ProgressLog, next_exercise
+from aurora_lab.jupyter.course_server import find_next_exercises
 from support.releases.notebooks import copy_released
 
 LESSONS = read_catalog(find_places().lessons)

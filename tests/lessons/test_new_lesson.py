@@ -15,13 +15,13 @@ import pytest
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.kernel.kernel_runner import KernelRunner
 from aurora_lab.course.kernel.request_author import attributed_to, install_request_hook
-from aurora_lab.course.overview.classroom import read_class_status
 from aurora_lab.course.places import COURSE_ENV_VAR, CoursePaths, first_unfinished_lesson, read_catalog
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.emulator.client.environment import activation_change, program_folders
 from aurora_lab.grader.grade import GradeOptions
 from aurora_lab.grader.items import BY_CHECKPOINT, NO_ANSWER
+from aurora_lab.workshop.progress import read_class_status
 from support.commands import run_command
 from support.course.lesson_runs import grade_notebook
 from support.live.region import LocalRegion, start_local_region

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import expect
 
-from aurora_lab.cli.learning.jupyter import reserve_port
 from aurora_lab.common.home import Home
 from aurora_lab.emulator.client import client
+from aurora_lab.jupyter.server import reserve_port
 from support.commands import run_command
 from support.course.browser import expect_output, open_browser_page, require_chromium, run_cell, serve
 from support.course.lesson_page import LessonPage, read_missing_plugins_notice

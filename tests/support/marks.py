@@ -9,7 +9,7 @@ import pytest
 from aurora_lab.emulator.runtime import rdsutils
 
 isolated_cli = pytest.mark.usefixtures("home", "course", "workspace")
-"""Runs a test of a command with a temporary home, course and workspace. The fixtures are in `cli/conftest.py`."""
+"""Runs a test of a command with a temporary home, course and workspace. The fixtures are in `fixtures/cli.py`."""
 needs_rdsutils = pytest.mark.skipif(
     rdsutils.find_compiled_library(rdsutils.MAJORS[0]) is None, reason="there is no rdsutils for this system"
 )

@@ -273,6 +273,6 @@ def _is_kit_page(content: bytes) -> bool:
 
 
 def _render_page(template: str, title: str, body: str) -> str:
-    page = files("aurora_lab.cli.authoring").joinpath("templates", template).read_text(encoding="utf-8")
+    page = files("aurora_lab.workshop").joinpath("templates", template).read_text(encoding="utf-8")
     page = page.replace("/* failover player */", PLAYER_CSS_FILE.read_text(encoding="utf-8"))
     return page.replace("<!-- title -->", escape(title)).replace("<!-- body -->", body)

@@ -17,13 +17,14 @@ from contextlib import closing, suppress
 from importlib.util import find_spec
 
 import psutil
-from tornado import httpclient, httpserver, netutil, web
+from tornado import httpclient, netutil
 
 from aurora_lab.cli.bench.measuring import background_process
 from aurora_lab.cli.bench.region import BenchRegion
 from aurora_lab.cli.bench.report import ResultRow
-from aurora_lab.cli.teaching.class_files import CHECK_IN_SECONDS, SCAN_SECONDS
 from aurora_lab.course.places import find_places
+from aurora_lab.workshop.files import CHECK_IN_SECONDS, SCAN_SECONDS
+from aurora_lab.workshop.stub_hub import create_stub_hub
 
 CLASS_SIZES = (30, 300, 1000)
 """The last is only for --large."""
@@ -43,18 +44,10 @@ def measure_class(bench: BenchRegion) -> Iterator[ResultRow]:
         yield ResultRow(f"{count} learners: CPU of the class service", cpu, "%", 100, "one CPU", at_most=1)
 
 
-class _TokenHandler(web.RequestHandler):
-    """Takes a token for its user's name."""
-
-    def get(self) -> None:
-        name = self.request.headers["Authorization"].removeprefix("token ")
-        self.write({"name": name, "admin": name == "teacher", "scopes": [f"users:activity!user={name}"]})
-
-
 async def _simulate_class(count: int) -> tuple[float, float]:
     """Return the longest delay in seconds, and the service's share of a CPU in percent."""
     [listener], [free] = (netutil.bind_sockets(0, "127.0.0.1") for _ in range(2))
-    hub = httpserver.HTTPServer(web.Application([("/user", _TokenHandler)]))
+    hub = create_stub_hub()
     hub.add_socket(listener)
     with free:
         url = f"http://127.0.0.1:{free.getsockname()[1]}/"
@@ -96,7 +89,7 @@ async def _simulate_class(count: int) -> tuple[float, float]:
                     delays.append(time.monotonic() - checked_at.pop(row["name"]))
             await asyncio.sleep(PAGE_POLL_SECONDS)
 
-    command = [sys.executable, "-P", "-m", "aurora_lab.cli.teaching.class_service"]
+    command = [sys.executable, "-P", "-m", "aurora_lab.workshop.service"]
     with (
         closing(httpclient.AsyncHTTPClient(force_instance=True, max_clients=count + 1)) as client,
         tempfile.TemporaryDirectory() as folder,

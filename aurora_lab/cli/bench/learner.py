@@ -16,7 +16,6 @@ from jupyter_client.blocking.client import BlockingKernelClient
 from aurora_lab.cli.bench.measuring import alternate, background_process, median_of, time_call
 from aurora_lab.cli.bench.region import BenchRegion
 from aurora_lab.cli.bench.report import ResultRow
-from aurora_lab.cli.learning.jupyter import JupyterSession
 from aurora_lab.common.environment import PYTHON_COMMAND, jupyter_environment
 from aurora_lab.common.home import Home
 from aurora_lab.common.ports import find_free_port
@@ -27,6 +26,7 @@ from aurora_lab.course.formats import notebooks
 from aurora_lab.course.places import find_places
 from aurora_lab.emulator.client import client
 from aurora_lab.grader.fresh_region import GRADING_SCALE
+from aurora_lab.jupyter.server import JupyterSession
 
 FIRST_LESSON = "00"
 CORRECTIONS = {"00.3": ("other-class", "acts"), "00.5": ("the-host", "only reads")}

@@ -13,13 +13,13 @@ import click
 from aurora_lab.cli import context
 from aurora_lab.cli.learning.open import prepare_workspace
 from aurora_lab.cli.learning.removal_prompt import remove_lessons_clusters
-from aurora_lab.cli.learning.workspace import Workspace, find_lesson
 from aurora_lab.cli.options import home_option, startup_options, workspace_option
 from aurora_lab.course.kernel.kernel_connection import print_to_stderr
 from aurora_lab.course.places import CatalogEntry, CoursePaths, find_places
 from aurora_lab.course.records.checkpoint_record import record_checkpoint
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
+from aurora_lab.course.workspace import Workspace, find_lesson
 
 
 @click.command("checkpoint")
@@ -40,11 +40,11 @@ def checkpoint_command(
     To start a lesson over, use `aurora-lab reset LESSON`.
     """
     from aurora_lab.course.checkpoints import checkpoint
-    from aurora_lab.course.checkpoints.handed_out import find_replay
     from aurora_lab.course.exercises import load_lesson
     from aurora_lab.course.formats.editions import select_edition_of_file
     from aurora_lab.course.kernel.kernel_runner import KernelRunner
     from aurora_lab.course.kernel.request_author import lesson_environment
+    from aurora_lab.workshop.handed_out import find_replay
 
     paths = find_places()
     exercise = lesson if re.fullmatch(r"\d\d?\.\d+", lesson) else ""

@@ -12,13 +12,10 @@ from typing import TYPE_CHECKING
 import click
 
 from aurora_lab.cli import context
-from aurora_lab.cli.browser import can_open_browser
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.invocation import print_message
-from aurora_lab.cli.learning import jupyter
-from aurora_lab.cli.learning.reverse_proxy import detect_reverse_proxy
-from aurora_lab.cli.learning.workspace import Workspace, find_lesson, resolve_workspace
 from aurora_lab.cli.options import home_option, startup_options, workspace_option
+from aurora_lab.common.browser import can_open_browser
 from aurora_lab.common.disk import DISK_FULL_ERRNOS
 from aurora_lab.common.environment import Audience, jupyter_environment, replace_environment
 from aurora_lab.common.home import Home
@@ -32,6 +29,9 @@ from aurora_lab.course.places import (
     read_catalog,
 )
 from aurora_lab.course.records.progress import ProgressLog
+from aurora_lab.course.workspace import Workspace, find_lesson, resolve_workspace
+from aurora_lab.jupyter import server
+from aurora_lab.jupyter.reverse_proxy import detect_reverse_proxy
 
 if TYPE_CHECKING:
     from aurora_lab.course.checkpoints.replay import Replay
@@ -103,9 +103,9 @@ def open_command(
         _print_address(session.browser_url(running_url, notebook), browser)
         return
 
-    with jupyter.reserve_port(port) as jupyter_port:
+    with server.reserve_port(port) as jupyter_port:
         # Starting the region and importing JupyterLab are the slowest steps, so run them concurrently.
-        threading.Thread(target=jupyter.import_lab_app, daemon=True).start()
+        threading.Thread(target=server.import_lab_app, daemon=True).start()
         region, notebook, replay = start_and_prepare()
         due_message = update_home_page(home, folder, hide_answers=True)
 
@@ -129,12 +129,12 @@ def open_command(
         session.write_config()
         os.chdir(folder)
         # JupyterLab would open the browser at once, before an exercise's replay has ended.
-        jupyter.serve_jupyterlab(session, notebook, jupyter_port, browser and not replay, on_ready)
+        server.serve_jupyterlab(session, notebook, jupyter_port, browser and not replay, on_ready)
     print_message(EXIT_MESSAGE, error=True)
 
 
 def _replay_in_kernel(
-    home: Home, session: jupyter.JupyterSession, url: str, notebook: str, replay: Replay | None
+    home: Home, session: server.JupyterSession, url: str, notebook: str, replay: Replay | None
 ) -> None:
     if replay:
         from aurora_lab.cli.learning import single_exercise  # needs JupyterLab's modules
@@ -163,9 +163,9 @@ def update_home_page(home: Home, folder: Path, *, hide_answers: bool = False) ->
     return ""
 
 
-def activate_jupyter_session(home: Home, workspace: Path) -> jupyter.JupyterSession:
+def activate_jupyter_session(home: Home, workspace: Path) -> server.JupyterSession:
     """Create a JupyterLab session for a workspace, and set its variables in this process's environment."""
-    session = jupyter.JupyterSession(home.folder / "jupyter", workspace, detect_reverse_proxy(os.environ))
+    session = server.JupyterSession(home.folder / "jupyter", workspace, detect_reverse_proxy(os.environ))
     session_variables = {**session.environment(), "AURORA_LAB_WORKSPACE": str(workspace)}
     replace_environment(os.environ, {**jupyter_environment(os.environ), **session_variables})
     return session

@@ -7,9 +7,9 @@ from pathlib import Path
 import click
 
 from aurora_lab.cli.errors import CommandError
-from aurora_lab.cli.learning.workspace import find_lesson, resolve_workspace
 from aurora_lab.cli.options import home_option, workspace_option
 from aurora_lab.course.places import CoursePaths, find_places, read_catalog
+from aurora_lab.course.workspace import find_lesson, resolve_workspace
 from aurora_lab.grader.forked import GRADER_MODULES, run_private_fork_server, temporary_folder
 
 

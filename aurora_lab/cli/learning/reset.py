@@ -13,7 +13,6 @@ import click
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.invocation import print_message
-from aurora_lab.cli.learning.workspace import Workspace, find_lesson, resolve_workspace, unused_path
 from aurora_lab.cli.options import home_option, workspace_option, yes_option
 from aurora_lab.common.home import Home
 from aurora_lab.common.home_layout import DATA, Inventory, inspect_folder, inspect_home, is_home
@@ -21,6 +20,7 @@ from aurora_lab.course.places import CatalogEntry
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import PROGRESS, ProgressLog
 from aurora_lab.course.records.run_journal import journal_path
+from aurora_lab.course.workspace import Workspace, find_lesson, resolve_workspace, unused_path
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.orphans import stop_orphans
 

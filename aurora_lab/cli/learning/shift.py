@@ -18,7 +18,6 @@ import click
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.invocation import print_message, with_user_invocation
-from aurora_lab.cli.learning.workspace import default_workspace
 from aurora_lab.cli.options import home_option
 from aurora_lab.common.home import Home
 from aurora_lab.course.formats import notebooks
@@ -39,6 +38,7 @@ from aurora_lab.course.shift.report import render_shift_report
 from aurora_lab.course.shift.runner import ShiftRunner
 from aurora_lab.course.shift.shop import CLUSTER, DATABASE, PROGRAMS, Shop, recreate_cluster
 from aurora_lab.course.shift.submission import INCIDENT_COUNT, build_submission_notebook, format_login_kwargs
+from aurora_lab.course.workspace import default_workspace
 from aurora_lab.testing.cluster import ProgramCluster
 
 MIN_MINUTES = 3

@@ -10,7 +10,6 @@ from typing import Any
 import click
 
 from aurora_lab.cli.errors import CommandError
-from aurora_lab.cli.learning.jupyter import JupyterSession
 from aurora_lab.cli.learning.removal_prompt import remove_lessons_clusters
 from aurora_lab.common.home import APP_ID_VARIABLE, Home
 from aurora_lab.common.timeouts import StallTimeout, load_factor
@@ -23,6 +22,7 @@ from aurora_lab.course.kernel.kernel_runner import KernelRunner
 from aurora_lab.course.kernel.request_author import lesson_environment
 from aurora_lab.course.kernel.rerun.lesson_cells import SINGLE_EXERCISE_TITLE
 from aurora_lab.course.places import CourseError, CoursePaths
+from aurora_lab.jupyter.server import JupyterSession
 
 STATEMENT_TIMEOUT_SECONDS = 600.0
 """A statement may be a whole experiment, or several runs of Terraform."""

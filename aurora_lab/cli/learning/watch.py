@@ -16,10 +16,10 @@ from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.keys import key_reader
 from aurora_lab.cli.learning.open import choose_lesson, prepare_workspace
-from aurora_lab.cli.learning.workspace import Workspace
 from aurora_lab.cli.options import home_option, startup_options, workspace_option
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.places import CatalogEntry, CoursePaths, find_places
+from aurora_lab.course.workspace import Workspace
 
 if TYPE_CHECKING:
     from aurora_lab.course.watch.watch_loop import WatchLoop

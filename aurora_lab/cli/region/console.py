@@ -12,10 +12,10 @@ from pathlib import Path
 import click
 
 from aurora_lab.cli import context
-from aurora_lab.cli.browser import can_open_browser, is_browser_sandboxed
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.invocation import print_message
 from aurora_lab.cli.options import aws_region_option, home_option, startup_options
+from aurora_lab.common.browser import can_open_browser, is_browser_sandboxed
 
 
 @click.command("console")

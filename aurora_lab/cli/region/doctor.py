@@ -25,10 +25,9 @@ import psutil
 
 import aurora_lab
 from aurora_lab.cli import context, small_install
-from aurora_lab.cli.browser import can_open_browser
 from aurora_lab.cli.invocation import with_user_invocation
-from aurora_lab.cli.learning.workspace import default_workspace
 from aurora_lab.cli.options import home_option
+from aurora_lab.common.browser import can_open_browser
 from aurora_lab.common.environment import (
     PROXY_VARIABLES,
     PYTHON_COMMAND,
@@ -39,6 +38,7 @@ from aurora_lab.common.environment import (
 from aurora_lab.common.home import Home
 from aurora_lab.common.python_path import find_conflicting_folders
 from aurora_lab.course.kernel.kernel_connection import find_psql_folder
+from aurora_lab.course.workspace import default_workspace
 from aurora_lab.emulator.client import client, launchers
 from aurora_lab.emulator.client.environment import is_lab_environment, program_folders
 from aurora_lab.emulator.client.moved_environment import find_former_python

@@ -9,7 +9,7 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from aurora_lab.course.views import text_map
+from aurora_lab.course.views import map_model
 from aurora_lab.course.views.text_map import format_lsn
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 
@@ -124,7 +124,7 @@ def _print_cluster(cluster: Mapping[str, Any], console: Console) -> None:
 
 def _print_problems(items: list[Mapping[str, Any]], console: Console) -> None:
     """Print each distinct reason why a server isn't running."""
-    for cause in text_map.unique_problems(items):
+    for cause in map_model.unique_problems(items):
         console.print(Text(f"  {cause}", "red"))
 
 

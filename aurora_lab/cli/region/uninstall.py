@@ -16,7 +16,6 @@ import psutil
 
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
-from aurora_lab.cli.learning.workspace import default_workspace
 from aurora_lab.cli.options import home_option, yes_option
 from aurora_lab.cli.sanitize import escape_controls
 from aurora_lab.common.home import Home
@@ -31,6 +30,7 @@ from aurora_lab.common.home_layout import (
     is_home,
 )
 from aurora_lab.course.real_aws.ledger import format_reminders, ledger_dir, load_deployments
+from aurora_lab.course.workspace import default_workspace
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.orphans import stop_orphans
 from aurora_lab.emulator.endpoints import hosts_file

@@ -21,12 +21,15 @@ from rich.text import Text
 
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
-from aurora_lab.cli.learning.workspace import find_lesson
-from aurora_lab.cli.teaching.class_files import write_notebooks_zip
 from aurora_lab.common.home import Home
 from aurora_lab.course.formats.plaintext import read_lesson_file
-from aurora_lab.course.overview.class_client import TOKEN_VARIABLE, call_class_service
-from aurora_lab.course.overview.classroom import (
+from aurora_lab.course.overview.review import read_prediction
+from aurora_lab.course.places import CatalogEntry, find_places, read_catalog
+from aurora_lab.course.shift.record import income_sparkline
+from aurora_lab.course.workspace import find_lesson
+from aurora_lab.workshop.client import TOKEN_VARIABLE, call_class_service
+from aurora_lab.workshop.files import write_notebooks_zip
+from aurora_lab.workshop.progress import (
     LearnerStatus,
     NoClassError,
     count_predictions,
@@ -34,9 +37,6 @@ from aurora_lab.course.overview.classroom import (
     learner_homes,
     read_class_status,
 )
-from aurora_lab.course.overview.review import read_prediction
-from aurora_lab.course.places import CatalogEntry, find_places, read_catalog
-from aurora_lab.course.shift.record import income_sparkline
 
 DEFAULT_WORKSHOP_FOLDER = "~/aurora-workshop"
 POLL_SECONDS = 1.0
@@ -194,7 +194,7 @@ def _collect_notebooks(file: Path, hub: str, homes: dict[str, Home]) -> None:
 
 def _write_attendance_csv(file: Path, homes: dict[str, Home], lesson: str) -> None:
     """Write each learner's attendance and solved exercises. Raise CommandError if the file can't be written."""
-    from aurora_lab.grader.submissions.attendance import write_attendance
+    from aurora_lab.workshop.attendance import write_attendance
 
     entries = [find_lesson(lesson)] if lesson else read_catalog(find_places().lessons)
     try:

@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 import os
-from contextlib import suppress
 from pathlib import Path
 
 import click
 
 from aurora_lab.cli import context
-from aurora_lab.cli.errors import CommandError
-from aurora_lab.cli.learning import jupyter
 from aurora_lab.cli.learning.open import (
     activate_jupyter_session,
     choose_lesson,
@@ -19,16 +16,13 @@ from aurora_lab.cli.learning.open import (
 )
 from aurora_lab.cli.options import home_option, startup_options, workspace_option
 from aurora_lab.common.environment import Audience
-from aurora_lab.course.overview.class_client import CLASS_URL_VARIABLE
-from aurora_lab.course.places import HOME_PAGE, CourseError
+from aurora_lab.course.places import HOME_PAGE
 from aurora_lab.emulator.client import client
 from aurora_lab.grader import forked
+from aurora_lab.jupyter import server
+from aurora_lab.workshop.single_user import FORK_SERVER_VARIABLE, HUB_URL_VARIABLE, serve_for_jupyterhub
 
 LOOPBACK = "127.0.0.1"
-HUB_URL_VARIABLE = "JUPYTERHUB_SERVICE_URL"
-"""JupyterHub sets this variable to tell a single-user server where to listen."""
-FORK_SERVER_VARIABLE = "AURORA_LAB_FORK_SERVER"
-"""Holds the socket path of the fork server that started this process; see hub_spawner.py."""
 
 
 @click.command("serve")
@@ -41,7 +35,7 @@ FORK_SERVER_VARIABLE = "AURORA_LAB_FORK_SERVER"
 @click.option(
     "--port",
     type=click.IntRange(1, 65535),
-    default=jupyter.FIRST_PORT,
+    default=server.FIRST_PORT,
     help="JupyterLab's port (default 8888).",
     show_default=False,
 )
@@ -66,7 +60,7 @@ def serve_command(
     """
     if jupyter_options and not jupyter_options[0].startswith("--"):
         raise click.UsageError(f"{jupyter_options[0]} isn't an option of JupyterLab.")
-    if jupyter_options and (ip, port) != (LOOPBACK, jupyter.FIRST_PORT):
+    if jupyter_options and (ip, port) != (LOOPBACK, server.FIRST_PORT):
         raise click.UsageError("With options for JupyterLab, give --ip and --port among them, after --.")
     folder = prepare_workspace(workspace).folder
     home = context.get_home()
@@ -90,44 +84,18 @@ def serve_command(
             arguments = [
                 *jupyter_options,
                 "--no-browser",
-                *jupyter.common_server_arguments(session, HOME_PAGE),
+                *server.common_server_arguments(session, HOME_PAGE),
             ]
-            jupyter.run_server(jupyter.import_lab_app(), arguments, session.log, lambda: None)
+            server.run_server(server.import_lab_app(), arguments, session.log, lambda: None)
         elif HUB_URL_VARIABLE in os.environ:
             # In a class, the instructor chooses the path.
             lesson = choose_lesson(None)
             serve_for_jupyterhub(session, lesson.path.name if lesson else None)
         else:
             update_home_page(home, folder, hide_answers=True)
-            with jupyter.reserve_port(port) as jupyter_port:
-                jupyter.serve_jupyterlab(session, HOME_PAGE, jupyter_port, False, on_ready, ip=ip)
+            with server.reserve_port(port) as jupyter_port:
+                server.serve_jupyterlab(session, HOME_PAGE, jupyter_port, False, on_ready, ip=ip)
     finally:
         # Stop the region together with JupyterLab. That frees its memory when the learner has left, and shuts it down
         # cleanly before a stopping container kills it.
         client.stop_region(home)
-
-
-def serve_for_jupyterhub(session: jupyter.JupyterSession, notebook: str | None) -> None:
-    """Run JupyterLab as a JupyterHub single-user server. Raise CommandError on failure."""
-    try:
-        # Installed only on a hub's machine.
-        from jupyterhub.singleuser import extension  # type: ignore[import-untyped]
-    except ImportError as error:
-        raise CommandError(
-            "JupyterHub started this command, but the package jupyterhub is not installed with aurora-lab. "
-            "Install the hub's version of it in aurora-lab's environment."
-        ) from error
-    # `%pip install` would change the Python environment of the whole class.
-    packages = session.folder / "packages"
-    packages.mkdir(exist_ok=True)
-    os.environ["PIP_TARGET"] = str(packages)
-    os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [str(packages), os.environ.get("PYTHONPATH")]))
-    jupyter.import_lab_app()
-    from aurora_lab.cli.teaching import class_reporter  # needs JupyterLab's modules
-
-    reporters = [class_reporter.__name__] if CLASS_URL_VARIABLE in os.environ else []
-    arguments = jupyter.common_server_arguments(session, notebook, "jupyterhub", *reporters)
-    jupyter.run_server(extension.JupyterHubSingleUser, arguments, session.log, lambda: None)
-    if reporters:
-        with suppress(CourseError, OSError):  # What the hub misses now is sent at the next start.
-            class_reporter.get_reporter().report(check_in=False)

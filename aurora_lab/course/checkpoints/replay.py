@@ -121,9 +121,8 @@ def _read_own_answers(notebook: Notebook, original: Notebook) -> Answers:
     for item in placed:
         if item.role == ANSWER or (item.has_own_code and item.exercise not in answered):
             source = item.source
-            for given in (
-                cell for cell in item.originals if cell.role == GIVEN
-            ):  # The replay runs it anyway.
+            # The replay runs the given cells anyway.
+            for given in (cell for cell in item.originals if cell.role == GIVEN):
                 source = source.replace(given.source, "")
             parts.setdefault(item.exercise, []).append(source)
     return {

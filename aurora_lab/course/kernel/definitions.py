@@ -4,20 +4,28 @@ from __future__ import annotations
 
 import ast
 import builtins
-import re
 from collections.abc import Callable, Collection, Iterator
 from typing import Any
 
 Namespace = dict[str, Any]
 """A notebook's variables, by name."""
 
-READ_ONLY_CALLS = re.compile(
-    r"boto3\.client|os\.environ\.(update|get)|lab\.(cluster|minute|dns_ttl)|re\.compile|json\.loads|ConnectionPool|create_engine"
-    r"|[\w.\[\]()'\"-]+\.(describe_\w+|list_\w+|describe|about|instances|get|get_cluster|proxy|create_proxy|wait_for_proxy|generate_db_auth_token|get_secret_value|items|keys|values|split|strip|removeprefix|lower|upper|join|format)"
-    r"|str|int|float|bool|list|dict|set|tuple|sorted|len|range|max|min|sum|zip|enumerate|round|abs|next|iter"
-    r"|Counter|datetime|timedelta|Path|partial|Fraction|\w+Scenario"
+READ_ONLY_FUNCTIONS = frozenset(
+    """
+    str int float bool list dict set tuple sorted len range max min sum zip enumerate round abs next iter
+    Counter datetime timedelta Path partial Fraction re.compile json.loads
+    os.environ.update boto3.client ConnectionPool create_engine lab.cluster lab.minute lab.dns_ttl
+    """.split()  # noqa: SIM905
 )
-"""Calls that only read or compute."""
+"""Functions that change nothing outside the kernel."""
+READ_ONLY_METHODS = frozenset(
+    """
+    items keys values split strip removeprefix lower upper join format
+    describe about instances proxy wait_for_proxy get_cluster get_secret_value generate_db_auth_token
+    """.split()  # noqa: SIM905
+)
+"""Such methods of dictionaries and strings, and of the lab's clusters and AWS's clients."""
+READ_ONLY_METHOD_PREFIXES = ("describe_", "list_")
 DEFINING_NODES = (
     ast.Import,
     ast.ImportFrom,
@@ -91,9 +99,20 @@ def _is_safe_definition(statement: ast.stmt, read_only_functions: Collection[str
 
 
 def _is_read_only(statement: ast.stmt, read_only_functions: Collection[str]) -> bool:
-    """Return whether every call in the statement is in READ_ONLY_CALLS or `read_only_functions`."""
-    calls = (ast.unparse(node.func) for node in ast.walk(statement) if isinstance(node, ast.Call))
-    return all(READ_ONLY_CALLS.fullmatch(call) or call in read_only_functions for call in calls)
+    calls = (node for node in ast.walk(statement) if isinstance(node, ast.Call))
+    return all(ast.unparse(call.func) in read_only_functions or _only_reads(call) for call in calls)
+
+
+def _only_reads(call: ast.Call) -> bool:
+    name = ast.unparse(call.func)
+    if name in READ_ONLY_FUNCTIONS:
+        return True
+    if not isinstance(call.func, ast.Attribute):
+        return name.endswith("Scenario")
+    method = call.func.attr
+    if method == "get":
+        return bool(call.args)  # A dictionary's takes a key. A queue's takes none, and removes an item.
+    return method in READ_ONLY_METHODS or method.startswith(READ_ONLY_METHOD_PREFIXES)
 
 
 def only_computes(python: str) -> bool:

@@ -1,1 +1,1 @@
-"""What spans the lessons: the home page, review questions and a class's progress."""
+"""What spans the lessons: the home page and review questions."""

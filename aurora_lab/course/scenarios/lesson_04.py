@@ -17,9 +17,9 @@ from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.helpers import CHANGE_SECONDS, BackgroundStatement
 from aurora_lab.course.scenarios.waiting import poll_while_pending, query_with_retry, wait_while
-from aurora_lab.course.views import plot_style, text_map
+from aurora_lab.course.views import map_model, plot_style
 from aurora_lab.course.views.cluster_map import render_volume
-from aurora_lab.course.views.text_map import LiveState
+from aurora_lab.course.views.map_model import LiveState
 from aurora_lab.emulator.client.client import region_status
 from aurora_lab.models.availability import Placement, Rates, lost_within, mean_time_to_loss
 from aurora_lab.models.quorum import AURORA_QUORUM
@@ -78,7 +78,7 @@ class StorageScenario(Scenario):
         commit.join(WATCH_SECONDS)
         if not commit.is_alive():
             return ""
-        nodes_up = text_map.count_nodes_up(self._fetch_status()["volume"])
+        nodes_up = map_model.count_nodes_up(self._fetch_status()["volume"])
         if not AURORA_QUORUM.can_write(nodes_up):
             return f" ({nodes_up} of {AURORA_QUORUM.copies} nodes up)"
         poll_while_pending(lambda: "The commit is slow." if commit.is_alive() else "", CHANGE_SECONDS)
@@ -91,8 +91,8 @@ class StorageScenario(Scenario):
         def pending_reason() -> str:
             nonlocal writer
             status = self._fetch_status()
-            serving = filter(text_map.is_serving, status["instances"])
-            writer = next((item["id"] for item in serving if item["role"] == text_map.WRITER), "")
+            serving = filter(map_model.is_serving, status["instances"])
+            writer = next((item["id"] for item in serving if item["role"] == map_model.WRITER), "")
             is_stuck = status["problem"] and not status["volume"]["read_quorum"]
             return "" if writer or is_stuck else f"{self.cluster.name} has no writer yet."
 

@@ -14,8 +14,8 @@ from aurora_lab.course.views.failover_steps import (
     format_failover_title,
     latest_failover,
 )
+from aurora_lab.course.views.map_model import LiveState
 from aurora_lab.course.views.svg_map import WIDTH, render_svg_map, render_svg_volume
-from aurora_lab.course.views.text_map import LiveState
 
 
 @dataclass(frozen=True, slots=True)

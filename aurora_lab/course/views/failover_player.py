@@ -32,9 +32,8 @@ def render_player(recording: Recording, width: int = WIDTH) -> str:
             f'<div aria-hidden="true">{step.render_svg(width)}</div></div>'
         )
     event = name_event(recording)
-    on_aws = (
-        "a failover usually takes up to a minute" if event == "failover" else "this can take minutes"
-    )  # FACTS 4.8
+    # FACTS 4.8
+    on_aws = "a failover usually takes up to a minute" if event == "failover" else "this can take minutes"
     # The form separates these radio buttons from others on the page. `method="dialog"` keeps Enter from sending it.
     return (
         '<form class="aurora-lab-failover" method="dialog" autocomplete="off">'

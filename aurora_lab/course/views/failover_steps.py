@@ -5,8 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from datetime import datetime
 
+from aurora_lab.course.views.map_model import WRITER, LiveState, had_lost_quorum
 from aurora_lab.course.views.svg_map import STYLE_ATTRIBUTE, WIDTH, render_svg_map
-from aurora_lab.course.views.text_map import WRITER, LiveState, format_local_time, had_lost_quorum
+from aurora_lab.course.views.text_map import format_local_time
 
 Recording = LiveState
 """An item of "failovers" in the live state: "region", "cluster", and the "steps" of `failover_recorder.py`."""

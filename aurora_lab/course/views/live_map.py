@@ -20,7 +20,7 @@ from aurora_lab.course.display.output import ipython_shell
 from aurora_lab.course.views.cluster_map import ClusterMap, render_map
 from aurora_lab.course.views.failover_player import player_state
 from aurora_lab.course.views.map_frames import STOPPED, Frame, FrameSequence
-from aurora_lab.course.views.text_map import LiveState, select_databases
+from aurora_lab.course.views.map_model import LiveState, select_databases
 from aurora_lab.emulator.client.client import RegionError
 
 POLL_SECONDS = 0.25

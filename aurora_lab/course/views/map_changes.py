@@ -6,17 +6,17 @@ import re
 from collections.abc import Iterator, Sequence
 
 from aurora_lab.common.wording import join_names
-from aurora_lab.course.views.text_map import (
+from aurora_lab.course.views.map_model import (
     IN_SYNC,
     STANDBY,
     TRANSIENT_NODE_STATES,
     WRITER,
     LiveState,
     endpoint_routes,
-    format_outages,
     has_lost_quorum,
     instance_status,
 )
+from aurora_lab.course.views.text_map import format_outages
 
 MAX_SENTENCES = 3
 """The limit for one caption. The picture shows the rest, and a longer one is hard to follow with a screen reader."""

@@ -13,9 +13,9 @@ from aurora_lab.common.home import Home
 from aurora_lab.course.views.cluster_map import render_map
 from aurora_lab.course.views.failover_player import player_state
 from aurora_lab.course.views.map_frames import Frame, FrameSequence
+from aurora_lab.course.views.map_model import LiveState, is_serving
 from aurora_lab.course.views.map_state import fetch_map_state, without_other_lessons
 from aurora_lab.course.views.svg_map import MIN_WIDTH, STYLE_ATTRIBUTE, WIDTH
-from aurora_lab.course.views.text_map import LiveState, is_serving
 from aurora_lab.emulator.client.client import RegionError
 
 MAX_POLL_GAP_SECONDS = 15.0

@@ -7,7 +7,7 @@ from datetime import datetime
 
 from aurora_lab.course.views.cluster_map import ClusterMap, render_map
 from aurora_lab.course.views.map_changes import describe_changes
-from aurora_lab.course.views.text_map import LiveState, select_databases
+from aurora_lab.course.views.map_model import LiveState, select_databases
 
 LIVE = "live"
 UNREACHABLE = "unreachable"

@@ -8,7 +8,7 @@ from itertools import permutations
 from typing import Any
 
 Node = Mapping[str, Any]
-"""A database as `text_map.select_databases` returns it, or one of its servers."""
+"""A database as `map_model.select_databases` returns it, or one of its servers."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,7 +8,7 @@ from aurora_lab.common.home import Home
 from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
-from aurora_lab.course.views.text_map import READER, WRITER, LiveState
+from aurora_lab.course.views.map_model import READER, WRITER, LiveState
 from aurora_lab.emulator.client import client
 
 FETCH_TIMEOUT_SECONDS = 10.0

@@ -15,10 +15,10 @@ from collections.abc import Sequence
 from html import escape
 from textwrap import wrap
 
-from aurora_lab.course.views import text_map
+from aurora_lab.course.views import map_model, text_map
 from aurora_lab.course.views.drawing import BACKGROUND_COLOR, THEME_CSS, chars_that_fit, svg_text
+from aurora_lab.course.views.map_model import CUSTOM, GLOBAL, PROXY, READER, WRITER, EndpointRoute, LiveState
 from aurora_lab.course.views.map_replication import Replication, find_replication, find_server_replications
-from aurora_lab.course.views.text_map import CUSTOM, GLOBAL, PROXY, READER, WRITER, EndpointRoute, LiveState
 
 WIDTH = 720
 MIN_WIDTH = 330
@@ -42,10 +42,10 @@ REPLICATION_COLOR = "#b455c8"
 DEPLOYMENT_COLORS = {"blue": "#3d7be0", "green": "#3aa54a"}
 PLAIN_FRAME = f"fill='none' stroke='{NEUTRAL_COLOR}'"
 COLORS = {
-    **dict.fromkeys((WRITER, text_map.PRIMARY), "#d9772b"),
-    **dict.fromkeys((READER, text_map.REPLICA), "#4a84d8"),
+    **dict.fromkeys((WRITER, map_model.PRIMARY), "#d9772b"),
+    **dict.fromkeys((READER, map_model.REPLICA), "#4a84d8"),
     **dict.fromkeys((CUSTOM, GLOBAL, PROXY), "#9a72d8"),
-    text_map.STANDBY: NEUTRAL_COLOR,
+    map_model.STANDBY: NEUTRAL_COLOR,
 }
 DASHES = {WRITER: "none", READER: "6 3", CUSTOM: "2 3", GLOBAL: "2 3", PROXY: "none"}
 FAILURE_STATUSES = ("down", "failed", "not responding", "rebooting")
@@ -88,7 +88,7 @@ class _Canvas:
 def render_svg_map(state: LiveState, cluster: str | None = None, width: int = WIDTH) -> str:
     """Render the map of one cluster, or of everything."""
     canvas = _Canvas(width)
-    databases = text_map.select_databases(state, cluster)
+    databases = map_model.select_databases(state, cluster)
     preamble = text_map.format_preamble(state, cluster)
     # A side bar has just enough room for two pictures, so a list of snapshots has to follow them.
     is_full = len(databases) > 1 and not state.get("undone_lesson")
@@ -171,8 +171,8 @@ def _draw_link_between(canvas: _Canvas, link: Replication, *, points_down: bool)
 
 
 def _draw_database(canvas: _Canvas, database: LiveState, region: str) -> None:
-    routes = text_map.endpoint_routes(database)
-    proxies = text_map.list_proxies(database)
+    routes = map_model.endpoint_routes(database)
+    proxies = map_model.list_proxies(database)
     servers = database["instances"]
     is_compared = database["is_compared"]
     top = canvas.y + 1
@@ -226,7 +226,7 @@ def _draw_database(canvas: _Canvas, database: LiveState, region: str) -> None:
 
 
 def _write_problems(canvas: _Canvas, database: LiveState) -> None:
-    for cause in text_map.unique_problems([database, *database["instances"]]):
+    for cause in map_model.unique_problems([database, *database["instances"]]):
         canvas.write(f"✗ {cause}", bold=True)
         canvas.y += GAP
     for link in find_server_replications(database):
@@ -391,7 +391,7 @@ def _draw_servers(canvas: _Canvas, database: LiveState, lanes: int) -> dict[str,
             start += f" V {bottom - 5:g} H {disk_left + disk_width / 2:.1f}"
         canvas.parts.append(
             f"<path class='al-storage-link' d='M {start} V {bottom:g}' fill='none' stroke='{STORAGE_COLOR}' "
-            f"stroke-width='2' stroke-dasharray='{'none' if text_map.is_serving(server) else '2 3'}'/>"
+            f"stroke-width='2' stroke-dasharray='{'none' if map_model.is_serving(server) else '2 3'}'/>"
             + _draw_box(rect, server, name, lines)
         )
     if not servers:
@@ -442,7 +442,7 @@ def _wrap_name(text: str, max_chars: float) -> list[str]:
 def _draw_box(rect: Rect, server: LiveState, name: Sequence[str], lines: Sequence[str]) -> str:
     """Draw a server's name above lines of text. The outline is dashed unless it serves, and red if it has failed."""
     left, top, width, _ = rect
-    status = text_map.instance_status(server)
+    status = map_model.instance_status(server)
     color = ERROR_COLOR if status in FAILURE_STATUSES else COLORS[server["role"]]
     markup = (
         f"<g class='al-box al-{server['role']}' data-id='{escape(server['id'])}' data-status='{escape(status)}'>"
@@ -452,7 +452,7 @@ def _draw_box(rect: Rect, server: LiveState, name: Sequence[str], lines: Sequenc
             rect,
             7,
             color,
-            2.5 if server["role"] in (WRITER, text_map.PRIMARY) else 1.5,
+            2.5 if server["role"] in (WRITER, map_model.PRIMARY) else 1.5,
             "none" if status == "available" else "5 3",
         )
     )
@@ -486,7 +486,7 @@ def _draw_disks(canvas: _Canvas, database: LiveState) -> None:
     for server in servers:
         rect = _disk_rect(canvas, servers, server, canvas.y)
         middles[server["id"]] = rect[0] + rect[2] / 2
-        is_behind = any(link.target is server and text_map.is_behind(link) for link in links)
+        is_behind = any(link.target is server and map_model.is_behind(link) for link in links)
         canvas.parts.append(_draw_disk(rect, server, is_behind=is_behind))
     canvas.y += DISK_HEIGHT
     bottom = canvas.y
@@ -573,9 +573,9 @@ def _draw_volume(canvas: _Canvas, cluster: LiveState) -> None:
         canvas.write(remark, bold=True)
     canvas.y += GAP
     has_failed = (
-        text_map.has_lost_quorum(volume)
-        or text_map.had_lost_quorum(cluster)
-        or text_map.has_lost_key(cluster)
+        map_model.has_lost_quorum(volume)
+        or map_model.had_lost_quorum(cluster)
+        or map_model.has_lost_key(cluster)
         or cluster.get("is_region_down")
     )
     color, stroke_width = (ERROR_COLOR, 3) if has_failed else (STORAGE_COLOR, 1.5)
@@ -590,7 +590,7 @@ def _draw_storage_nodes(canvas: _Canvas, nodes: Sequence[LiveState]) -> None:
     is_detailed = any(node["scl"] for node in nodes)
     width, height = (min(canvas.column_width - 12, 108), 34) if is_detailed else (44, 20)
     per_row = 2 if 2 * width + GAP < canvas.column_width else 1
-    for zone, members in text_map.group_by_zone(nodes).items():
+    for zone, members in map_model.group_by_zone(nodes).items():
         for index, node in enumerate(members):
             row, column = divmod(index, per_row)
             middle = canvas.column_left(zone) + canvas.column_width / 2

@@ -9,10 +9,10 @@ from rich.panel import Panel
 from rich.table import Column, Table
 from rich.text import Text
 
-from aurora_lab.course.views import text_map
+from aurora_lab.course.views import map_model, text_map
 from aurora_lab.course.views.map_frames import LIVE, Frame
+from aurora_lab.course.views.map_model import PRIMARY, READER, REPLICA, WRITER, LiveState
 from aurora_lab.course.views.map_replication import find_replications
-from aurora_lab.course.views.text_map import PRIMARY, READER, REPLICA, WRITER, LiveState
 
 ROLE_STYLES = {WRITER: "bold dark_orange", PRIMARY: "bold dark_orange", READER: "blue", REPLICA: "blue"}
 MIN_SIDE_BY_SIDE_WIDTH = 96
@@ -23,7 +23,7 @@ def render_terminal_map(
     frame: Frame, cluster: str | None, width: int, *, key_help: str = ""
 ) -> RenderableType:
     """Render a frame. `key_help` tells the user how to quit."""
-    databases = text_map.select_databases(frame.region_state, cluster)
+    databases = map_model.select_databases(frame.region_state, cluster)
     parts: list[RenderableType] = []
     if key_help:
         parts.append(Text(f"{frame.status_line} {key_help}", "dim" if frame.state == LIVE else "bold"))
@@ -47,15 +47,15 @@ def _render_database(database: LiveState, region: str, width: int) -> Iterator[R
         None, [text_map.format_subtitle(database), *text_map.proxy_and_storage_lines(database)]
     ):
         yield Text(f"  {line}")
-    for cause in text_map.unique_problems([database, *database["instances"]]):
+    for cause in map_model.unique_problems([database, *database["instances"]]):
         yield Text(f"  {cause}", "bold red")
     endpoints = Table.grid(padding=(0, 1))
-    for endpoint in text_map.endpoint_routes(database):
+    for endpoint in map_model.endpoint_routes(database):
         style = ROLE_STYLES.get(endpoint.kind, "magenta")
         endpoints.add_row(Text(f"  {endpoint.label}", style), Text(f"──▶ {endpoint.target_text}", style))
     yield endpoints
     volume = database.get("volume")
-    nodes = text_map.group_by_zone(volume["nodes"] if volume else ())
+    nodes = map_model.group_by_zone(volume["nodes"] if volume else ())
     panels = []
     for zone in (region + letter for letter in "abc"):
         boxes = [_render_box(item) for item in database["instances"] if item["az"] == zone]
@@ -72,7 +72,7 @@ def _render_database(database: LiveState, region: str, width: int) -> Iterator[R
     grid.add_row(*panels)
     yield Group(*panels) if width < MIN_SIDE_BY_SIDE_WIDTH else grid
     if volume:
-        yield Text("\n".join(text_map.volume_summary(volume)), "bold red" * text_map.has_lost_quorum(volume))
+        yield Text("\n".join(text_map.volume_summary(volume)), "bold red" * map_model.has_lost_quorum(volume))
 
 
 def _render_box(item: LiveState) -> Text:

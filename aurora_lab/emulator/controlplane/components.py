@@ -1,6 +1,6 @@
 """Lists a Region's components: the kinds of resources that have their own servers, DNS records or thread.
 
-A component lists its own API actions. A resource that has only actions is listed in `rds/provider.py`.
+A component lists its own API actions. A resource that has only actions is listed in `rds_api/provider.py`.
 """
 
 from __future__ import annotations

@@ -56,17 +56,18 @@ def ensure_binaries(version: str) -> Binaries:
     downloadable = [
         candidate for candidate in reversed(tuple(POSTGRES_SOURCES)) if _satisfies(candidate, requested)
     ]
-    reasons = [f"PostgreSQL {version} is not on this machine, and aurora-lab has no download source for it."]
+    failures = []
     for candidate in [*([version] if version in downloadable else []), *([] if local else downloadable)]:
         try:
             return ensure_downloaded_binaries(candidate)
         except RuntimeUnavailableError as error:
-            reasons.append(str(error))
+            failures.append(str(error))
             if isinstance(error, DownloadInterruptedError):
                 break
     if local:
         return local[-1]
-    raise RuntimeUnavailableError(reasons[:2][-1])
+    no_source = f"PostgreSQL {version} is not on this machine, and aurora-lab has no download source for it."
+    raise RuntimeUnavailableError(failures[0] if failures else no_source)
 
 
 def main() -> int:

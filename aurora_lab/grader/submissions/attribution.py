@@ -26,7 +26,7 @@ from functools import cache
 from itertools import pairwise
 from pathlib import Path, PurePosixPath
 
-from aurora_lab.course.overview.classroom import read_typed_name
+from aurora_lab.common.learner_folders import read_typed_name
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.submissions.discovery import (
     REGION_FOLDER,

@@ -29,8 +29,8 @@ from pathlib import Path, PurePosixPath
 from typing import IO
 from zipfile import BadZipFile, ZipFile, ZipInfo
 
+from aurora_lab.common.learner_folders import TEACHER_USER
 from aurora_lab.course.formats.notebooks import MAX_NOTEBOOK_BYTES
-from aurora_lab.course.overview.classroom import TEACHER_USER
 from aurora_lab.grader.submissions.gradescope import METADATA_FILE, GradescopeSubmission, read_metadata
 from aurora_lab.grader.submissions.report_folder import FEEDBACK_FOLDER, FEEDBACK_ZIPS
 

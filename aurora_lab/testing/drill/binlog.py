@@ -400,9 +400,8 @@ class BinlogRecorder(Recorder):
             logins = 0
             for (instance, error_number), count in fetch_error_counts().items():
                 baseline = before.get((instance, error_number), 0)
-                increase = (
-                    count - baseline if count >= baseline else count
-                )  # a restarted server counts from 0
+                # A restarted server counts from 0.
+                increase = count - baseline if count >= baseline else count
                 if error_number == ER_ACCESS_DENIED_ERROR:
                     logins += increase
                 else:

@@ -53,9 +53,8 @@ def read_queries(argument: str, engine: str = POSTGRESQL) -> list[str]:
         text = content.decode(json.detect_encoding(content))
     try:
         return _split_queries(text, engine)
-    except (
-        ValueError
-    ):  # Such comment lines aren't valid in PostgreSQL, but a file may have them between its queries.
+    except ValueError:
+        # Such comment lines aren't valid in PostgreSQL, but a file may have them between its queries.
         return _split_queries(re.sub(r"(?m)^#(?![>-]).*", "", text), engine)
 
 

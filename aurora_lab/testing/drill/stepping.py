@@ -43,6 +43,17 @@ def digest_statement(text: str) -> str:
     return " ".join(sorted({state or word for state, word in TOKEN.findall(text.lower())} - {""}))
 
 
+def _describes_row_event(digest: str, words: set[str]) -> bool:
+    """Return whether a digest such as `INSERT shop.orders` fits a statement's words.
+
+    Writes have such digests if the binlog has no statements. SELECT … FOR UPDATE has the words, but writes nothing.
+    """
+    operation, _, table = digest.partition(" ")
+    if operation not in ("INSERT", "UPDATE", "DELETE") or "for" in words:
+        return False
+    return {operation.lower(), table.lower().rpartition(".")[2]} <= words
+
+
 class Stepper:
     """Follows the writes of each of the program's sessions. `cursor` must accept several statements at once."""
 
@@ -88,28 +99,31 @@ class Stepper:
         return dict(self._cursor.fetchall())
 
     def _step_to_target(self, timeout: StallTimeout, pause: ExitStack) -> tuple[int, Point] | None:
+        """Step until a session is at the target, and return it with its point.
+
+        A session is seen only while it waits, at a write or at COMMIT. So a point after a write is reached by letting
+        that write pass with the program paused. That also reveals autocommit: the write then leaves no transaction
+        open. With autocommit, each point is the waiting write itself.
+        """
         writes, point = self._target.position
         skip = self._target.skip
         may_be_autocommit = len(writes) == 1
         while not timeout.expired():
             if not wait_until(lambda: self._cursor.execute(WAITING_SQL, [self._user]), self._target.seconds):
                 continue
-            arrivals = {
-                bool(is_commit): session
-                for session, is_commit, text in self._cursor.fetchall()
-                if (self._writes.pop(session, ()) if is_commit else self._follow(session, text)) == writes
-            }
-            session = arrivals.get(point >= Point.BEFORE_COMMIT and not self._is_autocommit)
+            at_write, at_commit = self._find_arrivals()
+            needs_commit = point >= Point.BEFORE_COMMIT and not self._is_autocommit
+            session = at_commit if needs_commit else at_write
             if session and (self._is_autocommit or point != Point.AFTER_WRITE):
                 if not skip:
                     return session, Point.BEFORE_COMMIT if self._is_autocommit else point
                 skip -= 1
-            elif (session := arrivals.get(False)) and (may_be_autocommit or point == Point.AFTER_WRITE):
+            elif at_write and (may_be_autocommit or point == Point.AFTER_WRITE):
                 pause.enter_context(self._target.pause_program())
                 self._step()
-                changed_rows = self._list_open().get(session)
+                changed_rows = self._list_open().get(at_write)
                 if changed_rows and point == Point.AFTER_WRITE:
-                    return session, point
+                    return at_write, point
                 pause.close()
                 self._is_autocommit = may_be_autocommit and changed_rows is None
                 may_be_autocommit = False
@@ -117,20 +131,24 @@ class Stepper:
             self._step()
         return None
 
+    def _find_arrivals(self) -> tuple[int | None, int | None]:
+        """Follow the waiting sessions. Return one that waits at the target's last write, and one at its COMMIT."""
+        at_write = at_commit = None
+        for session, is_commit, text in self._cursor.fetchall():
+            if is_commit:
+                if self._writes.pop(session, ()) == self._target.position.writes:
+                    at_commit = session
+            elif self._follow(session, text) == self._target.position.writes:
+                at_write = session
+        return at_write, at_commit
+
     def _follow(self, session: int, text: str | None) -> Digests | None:
         """Add a statement to a session's writes, and return them. Return None if it isn't a known write."""
         if (writes := self._writes.get(session, ())) is None:
             return None
         own_digest = digest_statement(text or "")
         words = set(own_digest.split())
-        # If the binlog has no statements, a digest is an operation and a table.
-        digests = [own_digest] + [
-            digest
-            for digest in self._digests
-            if digest[0].isupper()
-            and "for" not in words
-            and words >= {digest.split()[0].lower(), re.split(r"[ .]", digest.lower())[-1]}
-        ]
+        digests = [own_digest, *(digest for digest in self._digests if _describes_row_event(digest, words))]
         for start in (writes, ()):  # with autocommit, no COMMIT separates two transactions
             for digest in digests:
                 if (longer := append_write(start, digest)) in self._prefixes:

@@ -10,9 +10,8 @@ def _read_hosts_file() -> dict[str, str]:
     with open(os.environ["AURORA_LAB_HOSTS"], encoding="utf-8") as file:  # noqa: PTH123 - importing pathlib would slow down startup
         for line in file:
             address, *names = line.partition("#")[0].split() or [""]
-            if (
-                ":" not in address
-            ):  # The file also has the system's "::1 localhost", and gethostbyname is for IPv4.
+            # The file also has the system's "::1 localhost", and gethostbyname is for IPv4.
+            if ":" not in address:
                 addresses.update(dict.fromkeys(map(str.lower, names), address))
     return addresses
 

@@ -14,12 +14,12 @@ import click
 import pytest
 
 from aurora_lab.cli.learning import open as open_module
-from aurora_lab.cli.learning.jupyter import JupyterSession
-from aurora_lab.cli.learning.workspace import Workspace
 from aurora_lab.common.home import APP_ID_VARIABLE
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.overview import home_page
+from aurora_lab.course.workspace import Workspace
 from aurora_lab.emulator.controlplane.release import release_version
+from aurora_lab.jupyter.server import JupyterSession
 from support import marks
 from support.fakes.learner_processes import LearnerProcesses
 from support.fakes.script import patch_everywhere, patch_imports

@@ -11,8 +11,8 @@ import pytest
 
 from aurora_lab.cli import context
 from aurora_lab.cli.teaching import classroom
-from aurora_lab.course.overview.classroom import Attempts, LearnerStatus
 from aurora_lab.course.shift.record import ShiftRecord
+from aurora_lab.workshop.progress import Attempts, LearnerStatus
 from support import marks
 from support.fakes.script import patch_everywhere, patch_imports
 from support.grader.counting_lesson import write_course

@@ -9,8 +9,8 @@ from types import SimpleNamespace
 import pytest
 
 from aurora_lab.cli.errors import CommandError
-from aurora_lab.cli.learning import jupyter
 from aurora_lab.emulator.client import client
+from aurora_lab.jupyter import server as jupyter
 from support import marks
 from support.fakes.learner_processes import LearnerProcesses
 from support.fakes.script import patch_everywhere

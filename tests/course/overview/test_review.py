@@ -14,7 +14,6 @@ from click.testing import CliRunner
 
 from aurora_lab.cli.learning.reset import reset_lesson
 from aurora_lab.cli.learning.review import review_command
-from aurora_lab.cli.learning.workspace import Workspace, find_lesson
 from aurora_lab.common.home import Home
 from aurora_lab.course.display.cards import Card
 from aurora_lab.course.exercises import load_lesson
@@ -31,6 +30,7 @@ from aurora_lab.course.overview.review_prompt import ask_due_questions, review_i
 from aurora_lab.course.places import HOME_PAGE, WORKSPACE_ENV_VAR, find_places, read_catalog
 from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.course.shift.record import Outcome, ShiftRecord, save_shift
+from aurora_lab.course.workspace import Workspace, find_lesson
 from support.fakes.script import patch_imports
 
 PLACES = find_places()

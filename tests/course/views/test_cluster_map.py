@@ -16,9 +16,10 @@ from rich.console import Console
 from aurora_lab.course.views.cluster_map import render_map, render_volume
 from aurora_lab.course.views.map_changes import describe_changes
 from aurora_lab.course.views.map_frames import FrameSequence
+from aurora_lab.course.views.map_model import select_databases
 from aurora_lab.course.views.svg_map import ERROR_COLOR, MIN_WIDTH, WIDTH
 from aurora_lab.course.views.terminal_map import render_terminal_map
-from aurora_lab.course.views.text_map import format_connection, select_databases
+from aurora_lab.course.views.text_map import format_connection
 from support.course.live_states import SVG, ZONES, arrow_targets, cluster, instance, region_state, svg_texts
 
 NOW = datetime(2026, 1, 2, 3, 4, 5, tzinfo=UTC)

@@ -10,7 +10,7 @@ import pytest
 
 from aurora_lab.course.views import live_map
 from aurora_lab.course.views.map_frames import LIVE, STOPPED, UNREACHABLE, Frame, FrameSequence
-from aurora_lab.course.views.text_map import LiveState
+from aurora_lab.course.views.map_model import LiveState
 from aurora_lab.emulator.client.client import RegionError
 from support.course.live_states import cluster, region_state
 

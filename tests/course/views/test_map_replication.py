@@ -7,8 +7,8 @@ import xml.etree.ElementTree as ET
 import pytest
 
 from aurora_lab.course.views.cluster_map import render_map
+from aurora_lab.course.views.map_model import select_databases
 from aurora_lab.course.views.svg_map import MIN_WIDTH, WIDTH
-from aurora_lab.course.views.text_map import select_databases
 from support.course.live_states import SVG, ZONES, arrow_targets, cluster, instance, region_state, svg_texts
 
 SIDE_MAP_WIDTH = 402

@@ -11,12 +11,12 @@ from typing import Any
 import pytest
 
 from aurora_lab.cli import context
-from aurora_lab.cli.learning import jupyter
 from aurora_lab.common.home import APP_ID_VARIABLE, Home
 from aurora_lab.course.checkpoints import (
     cluster_removal,
 )
 from aurora_lab.course.kernel import kernel_runner
+from aurora_lab.jupyter import server
 from support.fakes.script import patch_everywhere, patch_imports
 
 
@@ -38,7 +38,7 @@ class LearnerProcesses:
         patch_everywhere(patch, kernel_runner, KernelRunner=self._start_kernel)
         patch_everywhere(patch, cluster_removal, plan_lesson_removal=self._plan_removal)
         patch_everywhere(patch, cluster_removal, remove_clusters=self._remove_clusters)
-        patch_everywhere(patch, jupyter, import_lab_app=lambda: "JupyterLab", run_server=self._run_server)
+        patch_everywhere(patch, server, import_lab_app=lambda: "JupyterLab", run_server=self._run_server)
 
     def _start_kernel(
         self, folder: Path, environment: Mapping[str, str], lesson: str, write: Callable[[str], None]

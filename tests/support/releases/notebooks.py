@@ -26,6 +26,12 @@ def _show(release: str, path: str) -> bytes:
     return _git(release, "show", f"{release}:{path}")
 
 
+def copy_released_file(release: str, path: str, target: Path) -> Path:
+    """Write a release's file into the folder `target`, and return its path."""
+    (copy := target / Path(path).name).write_bytes(_show(release, path))
+    return copy
+
+
 def find_released_text(release: str, pattern: str, *paths: str) -> set[str]:
     """Return the matches of an extended regular expression in the release's files."""
     return set(_git(release, "grep", "-ohE", pattern, release, "--", *paths).decode().splitlines())

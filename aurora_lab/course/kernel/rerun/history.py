@@ -267,9 +267,8 @@ class History:
         before, after = (runs, []) if first is None else (runs[:first], runs[first:])
         later = [other for other in after if other.cell_id != run.cell_id]
         if active.is_in_place and after:
-            if (
-                run.changes_region
-            ):  # Unlike its last run. To an undo, these changes come after the later cells.
+            # Its last run changed nothing. So for an undo, this run's changes come after those of the later cells.
+            if run.changes_region:
                 later.append(replace(run, cell_id=after[-1].cell_id, role="given", source="", values={}))
             run = replace(run, start=after[0].start, first_clock_scale=after[0].first_clock_scale)
         write_journal(self._home, self._cells.lesson, runs := [*before, run, *later])

@@ -161,9 +161,8 @@ class CellRunner:
         is_run_all = False
         if metadata.get("cellId"):  # An editor also sends requests of its own.
             is_run_all = self._run_all.start_cell(request["header"]["date"], cell.index if cell else None)
-        if (
-            cell is not None and not cell.is_added
-        ):  # The region guards the cell's requests even if the rest fails.
+        # The region guards the cell's requests even if the rest fails.
+        if cell is not None and not cell.is_added:
             self._attribution.enter_context(attributed_to(self.cells.lesson))
         try:
             self._follow_region()

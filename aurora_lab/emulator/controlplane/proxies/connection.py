@@ -15,7 +15,8 @@ from aurora_lab.emulator.controlplane.pgwire.messages import ClosedError, encode
 from aurora_lab.emulator.controlplane.proxies.buffered_socket import BufferedSocket
 from aurora_lab.emulator.dataplane.connections import Address
 
-IDLE, FAILED = b"IE"
+IDLE = ord("I")
+FAILED = ord("E")
 """The transaction statuses "idle" and "in a failed transaction" of ReadyForQuery."""
 MAX_PREPARED_STATEMENTS = 200
 """The limit for each connection. Beyond it, the least recently used statement is closed."""

@@ -111,9 +111,8 @@ class Rollback:
                 for item in _in(region, replaced):
                     if not _outlasts_servers(item):
                         region.store.delete(item.kind, item.key)
-                        if (
-                            item.rules.noun
-                        ):  # If this rollback is interrupted, the next one must see the deletion.
+                        # If this rollback is interrupted, the next one must see the deletion.
+                        if item.rules.noun:
                             advance_revision(region.store, item.local_id)
                 # A deletion writes to the ledger.
                 for key, entry in region.store.view(LEDGER_ENTRY).items():

@@ -8,7 +8,7 @@ import psycopg
 import pytest
 
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.course.views.text_map import unique_problems
+from aurora_lab.course.views.map_model import unique_problems
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.security_groups.rules import USER_PROGRAMS, port_blocked_reason
 from support.live.region import LocalRegion, eventually, unique_name

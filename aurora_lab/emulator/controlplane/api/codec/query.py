@@ -189,11 +189,8 @@ def _find_unmodelled(shape: Any, node: FieldNode, prefix: str) -> Iterator[str]:
 
 def _parse_value(shape: Any, node: FieldNode, path: ParamPath) -> Any:
     kind = shape.type_name
-    if node.value and kind in (
-        "structure",
-        "list",
-        "map",
-    ):  # An empty value is how clients send an empty list.
+    # An empty value is how clients send an empty list.
+    if node.value and kind in ("structure", "list", "map"):
         raise _type_error(shape, node.value, path)
     if kind == "structure":
         return _parse_structure(shape, node, path)

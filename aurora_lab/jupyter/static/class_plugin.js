@@ -1,0 +1,247 @@
+// A learner's side of a class: the teacher's moves, a button to ask for help, and notices when the teacher visits.
+// page_plugins.js loads this module, and workshop/reporter.py answers it.
+
+const POLL_MILLISECONDS = 1500;
+const BAR_HEIGHT = 40;
+
+const markOf = (cell) => cell?.model.getMetadata("aurora_lab") ?? {};
+const describe = (goal) => (goal.includes(".") ? `exercise ${goal}` : `lesson ${goal}`);
+const create = (tag, properties) => Object.assign(document.createElement(tag), properties);
+
+export async function createPlugins(library) {
+  const { PageConfig } = await library("@jupyterlab/coreutils");
+  if (!PageConfig.getOption("hubPrefix")) return [];
+  const { ServerConnection } = await library("@jupyterlab/services");
+  const { NotebookActions } = await library("@jupyterlab/notebook");
+  const { showErrorMessage } = await library("@jupyterlab/apputils");
+  const { ToolbarButton } = await library("@jupyterlab/ui-components");
+  const { Widget } = await library("@lumino/widgets");
+
+  function activate(app) {
+    const settings = app.serviceManager.serverSettings;
+    const panels = new Map(); // each open notebook, with its button for help and its merger
+    const bar = new Widget();
+    let state = {};
+    let followedAt; // the time of the last checkpoint that this tab has caught up with
+    let declinedAt;
+    let busyText = "";
+    let isMoving = false;
+    let rendered;
+
+    async function request(body) {
+      const init = body ? { method: "POST", body: JSON.stringify(body) } : {};
+      // Polling must not keep an idle server from being stopped.
+      const url = `${settings.baseUrl}aurora-lab/class${body ? "" : "?no_track_activity=1"}`;
+      const response = await ServerConnection.makeRequest(url, init, settings);
+      if (!response.ok) throw await ServerConnection.ResponseError.create(response);
+      state = await response.json();
+      followedAt ??= state.checkpoint.at ?? 0;
+      render();
+    }
+
+    const saveAll = () =>
+      Promise.all([...panels.keys()].filter(({ context }) => context.model.dirty).map(({ context }) => context.save()));
+
+    async function whileBusy(text, action) {
+      busyText = text;
+      render();
+      try {
+        await action();
+      } catch (error) {
+        showErrorMessage("That didn't work", error.message);
+      } finally {
+        busyText = "";
+        render();
+      }
+    }
+
+    async function acceptMove(goal) {
+      await saveAll();
+      isMoving = true;
+      try {
+        await request({ goal });
+        // The move runs on the server, so it outlasts a restart of the hub. A poll from before it may still arrive.
+        do {
+          await new Promise((resolve) => setTimeout(resolve, POLL_MILLISECONDS / 3));
+          await request().catch(console.warn);
+        } while (state.movingTo);
+        if (!state.moveError) await followCheckpoint();
+      } finally {
+        isMoving = false;
+      }
+    }
+
+    // Brings the tab to where a checkpoint has taken the region and the notebook's file.
+    async function followCheckpoint() {
+      const { at, goal, path } = state.checkpoint;
+      const wasOpen = [...panels.keys()].some(({ context }) => context.path === path);
+      const panel = await app.commands.execute("docmanager:open", { path });
+      const { context, sessionContext, content } = panel;
+      await Promise.all([context.ready, sessionContext.ready, panel.revealed]);
+      if (wasOpen) {
+        if (context.model.dirty) await panels.get(panel).merge().then(() => context.save());
+        await context.revert();
+      }
+      // A closed notebook may still have its kernel.
+      await sessionContext.restartKernel();
+      if (goal.includes(".")) {
+        const code = `from aurora_lab import lab\nlab.resume("${goal.slice(0, 2)}")`;
+        const { content: reply } = await sessionContext.session.kernel.requestExecute({ code, store_history: false }).done;
+        if (reply.status !== "ok") throw new Error(`The lesson's definitions weren't restored: ${reply.evalue}`);
+      }
+      const first = content.widgets.findIndex((cell) => markOf(cell).exercise === goal);
+      content.activeCellIndex = Math.max(0, first - 1); // The task is above the exercise's first cell.
+      await content.scrollToItem(content.activeCellIndex, "start");
+      followedAt = at;
+    }
+
+    // Returns the bar's text, and its buttons' actions by label.
+    function chooseNotice() {
+      const { offer, checkpoint } = state;
+      if (state.isVisitor) {
+        return [`This is the JupyterLab of ${state.owner}, who can see that you are here. What you save or check counts as their work.`];
+      }
+      if (busyText) return [busyText];
+      const going = (goal) => `Taking you to ${describe(goal)}. This can take a minute …`;
+      if (state.movingTo) return [going(state.movingTo)];
+      if (offer && offer.at !== declinedAt) {
+        const text =
+          state.moveError ||
+          `Your teacher asks you to go to ${describe(offer.goal)}. That lesson's clusters start over, and your answers stay.`;
+        const accept = () => whileBusy(going(offer.goal), () => acceptMove(offer.goal));
+        return [text, { "Go there": accept, "Not now": () => ((declinedAt = offer.at), render()) }];
+      }
+      if (checkpoint?.at > followedAt) {
+        const follow = () => whileBusy(going(checkpoint.goal), followCheckpoint);
+        const decline = () => ((followedAt = checkpoint.at), render());
+        return [`Your region is now at the start of ${describe(checkpoint.goal)}.`, { "Go there": follow, "Not now": decline }];
+      }
+      return [state.moveError ? "" : (state.problem ?? "")];
+    }
+
+    function render() {
+      for (const { button } of panels.values()) {
+        button.setHidden(state.help === undefined || state.isVisitor);
+        button.pressed = Boolean(state.help);
+      }
+      const [notice, actions = {}] = chooseNotice();
+      const text = [
+        state.hasVisitor && !state.isVisitor && "Your teacher has your JupyterLab open. What either of you saves appears for both.",
+        state.help && !state.isVisitor && "Your teacher can see that you asked for help.",
+        notice,
+      ].filter(Boolean).join(" ");
+      const key = JSON.stringify([text, state.offer, state.checkpoint]);
+      if (key === rendered) return;
+      rendered = key;
+      const buttons = Object.entries(actions).map(([label, onclick], index) =>
+        create("button", { textContent: label, onclick, className: `jp-mod-styled jp-mod-${index ? "reject" : "accept"}` }),
+      );
+      for (const button of buttons) Object.assign(button.style, { flex: "none", cursor: "pointer" });
+      bar.node.replaceChildren(create("span", { textContent: text }), ...buttons);
+      bar.setHidden(!text);
+    }
+
+    async function poll() {
+      try {
+        await request();
+        if (state.hasVisitor && !isMoving) for (const { merge } of panels.values()) await merge();
+      } catch (error) {
+        // Without the extension, the hub has no class service. Other errors pass, as when the hub restarts.
+        if (error.response?.status === 404 && followedAt === undefined) return;
+        console.warn(error);
+      }
+      setTimeout(poll, POLL_MILLISECONDS);
+    }
+
+    async function toggleHelp(panel) {
+      const { widgets, activeCellIndex } = panel.content;
+      const exercise = widgets.slice(activeCellIndex).map((cell) => markOf(cell).exercise).find(Boolean);
+      await saveAll();
+      await request({ help: state.help ? "" : (exercise ?? panel.context.model.getMetadata("aurora_lab")?.lesson ?? "?") });
+    }
+
+    app.docRegistry.addWidgetExtension("Notebook", {
+      createNew: (panel, context) => {
+        context.ready.then(() => {
+          const button = new ToolbarButton({
+            label: "Ask for help",
+            tooltip: "Show your teacher your answer and its card",
+            pressedTooltip: "Withdraw your request for help",
+            onClick: () => toggleHelp(panel).catch((error) => showErrorMessage("Your teacher wasn't told", error.message)),
+          });
+          panel.toolbar.insertAfter("save", "aurora-lab-help", button);
+          const merge = createMerger(context, app.serviceManager.contents);
+          const save = context.save.bind(context);
+          context.save = async () => {
+            if (state.wasVisited || state.checkpoint?.at > followedAt) await merge().catch(console.warn);
+            return save();
+          };
+          panels.set(panel, { button, merge });
+          panel.disposed.connect(() => panels.delete(panel));
+          render();
+        });
+      },
+    });
+    // The dashboard shows the saved answer. A passed check saves anyway.
+    NotebookActions.executed.connect((_, { notebook, cell }) => {
+      const context = notebook.parent?.context;
+      if (state.help !== undefined && markOf(cell).role === "check") context?.save().catch(console.warn);
+    });
+
+    bar.id = "aurora-lab-class";
+    bar.node.role = "status";
+    bar.node.style.cssText = `display: flex; gap: 12px; align-items: center; padding: 0 12px; box-sizing: border-box;
+      min-height: ${BAR_HEIGHT}px; overflow: auto; background: var(--jp-layout-color2);
+      color: var(--jp-ui-font-color0); font-size: var(--jp-ui-font-size1); border-left: 6px solid var(--jp-warn-color1)`;
+    bar.hide();
+    app.shell.add(bar, "header");
+    poll();
+  }
+
+  return [{ id: "aurora-lab:class", autoStart: true, activate }];
+}
+
+// Returns a function that takes what somebody else has saved into an open notebook, cell by cell. Without it, the next
+// save would offer only to overwrite their work, or to drop one's own.
+function createMerger(context, contents) {
+  const notebook = context.model.sharedModel;
+  const textOf = (cell) => [cell.source].flat().join("");
+  const read = (cells) => new Map(cells.map((cell) => [cell.id, textOf(cell)]));
+  const readOpen = () => new Map(notebook.cells.map((cell) => [cell.id, cell.getSource()]));
+  let base = readOpen(); // the cells as they were in the file when this tab last read or wrote it
+  let saving;
+  context.saveState.connect((_, step) => {
+    if (step === "completed") base = saving ?? base;
+    saving = step === "started" ? readOpen() : undefined;
+  });
+  const revert = context.revert.bind(context);
+  context.revert = () => revert().then(() => void (base = readOpen()));
+
+  return async () => {
+    const known = context.contentsModel;
+    if (saving || (await contents.get(context.path, { content: false, hash: true })).hash === known.hash) return;
+    const file = await contents.get(context.path, { type: "notebook", content: true, hash: true });
+    if (saving || context.contentsModel.hash !== known.hash) return;
+    let position = 0;
+    for (const saved of file.content.cells) {
+      const index = notebook.cells.findIndex(({ id }) => id === saved.id);
+      const [theirs, mine, before] = [textOf(saved), notebook.cells[index]?.getSource(), base.get(saved.id)];
+      if (index >= 0) position = index + 1;
+      if (theirs === before || theirs === mine) continue;
+      if (index < 0) {
+        notebook.insertCell(position++, saved);
+      } else if (mine === before) {
+        // The metadata says whether a checkpoint wrote the answer.
+        const cell = notebook.cells[index];
+        cell.setSource(theirs);
+        for (const [key, value] of Object.entries(saved.metadata)) cell.setMetadata(key, value);
+      } else {
+        const source = `This version of the cell above was saved in another tab:\n\n${theirs.replace(/^/gm, "    ")}`;
+        notebook.insertCell(position++, { cell_type: "markdown", source });
+      }
+    }
+    base = read(file.content.cells);
+    // JupyterLab has no public way to accept the file's version without reloading it.
+    context._updateContentsModel(file);
+  };
+}

@@ -1,0 +1,48 @@
+"""The part of JupyterHub's configuration that one server, Docker and Kubernetes share. See docker/workshop/."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+from typing import Any
+
+from jupyterhub.services.service import Service  # type: ignore[import-untyped]
+
+SIGN_IN_HINT = (
+    "Username: a name that nobody else here has, such as your first and last name. It is yours for the whole course, "
+    "in this browser. Password: the one that your teacher shows."
+)
+
+
+def configure_class(config: Any, folder: Path, url: str, listen: str = "") -> None:
+    """Add the class service and, unless another authenticator is configured, the class's sign-in.
+
+    The service keeps its files in `folder`. The proxy reaches it at `url`, and it listens on the address `listen`, or
+    on all.
+    """
+    hub = config.JupyterHub
+    environment = {}
+    if hub.authenticator_class == "shared-password":
+        hub.authenticator_class = "aurora_lab.workshop.authenticator.ClassAuthenticator"
+        config.ClassAuthenticator.folder = str(folder)
+        hub.template_vars = {"announcement_login": SIGN_IN_HINT, **hub.get("template_vars", {})}
+        environment["CLASS_PASSWORD"] = config.SharedPasswordAuthenticator.get("user_password", "")
+    hub.default_url = _find_landing_page
+    hub.service_check_interval = 0  # The check only logs, and raises if it runs while the hub is stopping.
+    service: dict[str, Any] = {
+        "name": "class",
+        "url": url,
+        "command": [sys.executable, "-P", "-m", "aurora_lab.workshop.service", str(folder), listen],
+        "environment": environment,
+        "oauth_no_confirm": True,
+    }
+    # The hub exits if the service is late, and a first start can keep the machine busy. The Helm chart's JupyterHub 5
+    # refuses this setting.
+    if Service.class_traits().get("timeout"):
+        service["timeout"] = 300
+    hub.services = [service, *hub.get("services", [])]
+
+
+def _find_landing_page(handler: Any) -> str:
+    """Send a teacher to the dashboard. For everyone else, "" leaves the choice to the hub."""
+    return f"{handler.base_url}services/class/" if handler.current_user and handler.current_user.admin else ""

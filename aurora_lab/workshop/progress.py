@@ -1,0 +1,376 @@
+"""Reports a class's progress from the records in each learner's home. Their JupyterLabs needn't be running.
+
+The teacher sees each learner (`teacher_view_json`). The class sees only totals (`projector_view_json`).
+"""
+
+from __future__ import annotations
+
+import json
+import math
+import time
+from bisect import bisect
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from datetime import datetime
+from functools import cache
+from itertools import pairwise, zip_longest
+from pathlib import Path
+
+from aurora_lab.common.home import Home
+from aurora_lab.common.learner_folders import HOME_FOLDER_NAME, TEACHER_USER, list_homes, read_typed_name
+from aurora_lab.common.type_aliases import Document
+from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.formats.plaintext import read_lesson_file
+from aurora_lab.course.overview.review import read_prediction
+from aurora_lab.course.places import Catalog, CatalogEntry, find_places, read_catalog
+from aurora_lab.course.records.checkpoint_record import read_checkpoint
+from aurora_lab.course.records.lesson_record import LessonRecord, list_records
+from aurora_lab.course.shift.record import ShiftRecord, load_recent_shift
+
+STUCK_SECONDS = 600
+"""A learner who has made no attempt for this long, since the last one or since signing in, may need help."""
+MOVED_ON_SECONDS = 300
+"""How long others must have worked while a learner was inactive. Less than this suggests a break or a talk."""
+STUCK_FAILURES = 5
+"""A learner with this many failed checks and hints for an unsolved exercise may need help."""
+MAX_SHIFT_AGE_SECONDS = 12 * 3600
+"""How long a shift is shown after its last update."""
+MAX_TEXT_LENGTH = 500
+
+
+class NoClassError(Exception):
+    """The class or lesson wasn't found. The message says what to do."""
+
+
+@dataclass(frozen=True, slots=True)
+class Attempts:
+    """A summary of one learner's attempts at one exercise."""
+
+    passed: bool
+    failures: int
+    last_mistake: str
+    """The mistake's name; empty if there was none."""
+    prediction: str
+    last_attempt_at: str = ""
+    """The time of the last attempt. It is empty in the records of earlier releases."""
+    hints: int = 0
+    last_seen: str = ""
+    """What the last failed check saw. It is empty in the records of earlier releases."""
+
+    @property
+    def mistake_text(self) -> str:
+        return self.last_seen or self.last_mistake.replace("-", " ")
+
+
+@dataclass(frozen=True, slots=True)
+class LearnerStatus:
+    name: str
+    attempts: dict[str, Attempts]
+    """By exercise id, for the exercises that the learner has started."""
+    idle_seconds: float | None
+    """The time since the last attempt; None if there was none."""
+    is_done: bool = False
+    """Whether the lesson is done. Optional exercises don't count."""
+    shift: ShiftRecord | None = None
+    """The learner's shift, if it is recent."""
+    signed_in_seconds: float | None = None
+    """How long the learner's region has been running; None if it isn't."""
+    typed_name: str = ""
+    attempt_times: tuple[float, ...] = ()
+    """The recorded attempts in all lessons, in seconds since the epoch, oldest first."""
+    has_class_moved_on: bool = True
+    """Whether the others have kept working while this learner was inactive."""
+    latest_lesson: str = ""
+    checkpoint: str = ""
+    """The lesson or exercise that the learner was taken to, if they have made no attempt since."""
+
+    @property
+    def label(self) -> str:
+        return self.typed_name or self.name
+
+    @property
+    def activity(self) -> str:
+        if self.checkpoint:
+            return f"moved to {self.checkpoint}"
+        if self.idle_seconds is not None:
+            return f"{self.idle_seconds // 60:.0f} min ago" if self.idle_seconds >= 60 else "now"
+        if self.signed_in_seconds is not None:
+            return f"no check in {self.signed_in_seconds // 60:.0f} min"
+        return "not started"
+
+    @property
+    def current_exercise(self) -> str:
+        """The exercise that was tried last; empty if none was."""
+        tried = {
+            name: attempts
+            for name, attempts in self.attempts.items()
+            if attempts.passed or attempts.failures or attempts.hints
+        }
+        return max(tried, key=lambda name: (tried[name].last_attempt_at, name), default="")
+
+    @property
+    def inactive_seconds(self) -> float:
+        return (self.signed_in_seconds or 0) if self.idle_seconds is None else self.idle_seconds
+
+    @property
+    def working_since(self) -> float:
+        """The latest time since which the learner has worked for MOVED_ON_SECONDS. A long gap is a break."""
+        worked = 0.0
+        for after, before in pairwise(reversed(self.attempt_times)):
+            worked += after - before if after - before < STUCK_SECONDS else 0
+            if worked >= MOVED_ON_SECONDS:
+                return before
+        return 0
+
+    @property
+    def is_stuck(self) -> bool:
+        """Whether the learner has been inactive while the class worked, or has needed many attempts and hints."""
+        if self.is_done:
+            return False
+        last = self.attempts.get(self.current_exercise)
+        struggles = last is not None and not last.passed and last.failures + last.hints >= STUCK_FAILURES
+        return struggles or (self.inactive_seconds > STUCK_SECONDS and self.has_class_moved_on)
+
+
+def learner_homes(folder: Path) -> dict[str, Home]:
+    """Return each learner's home by name. Raise NoClassError if there are none."""
+    by_name = {name: home for name, home in list_homes(folder).items() if name != TEACHER_USER}
+    if not by_name:
+        raise NoClassError(
+            f"There is no learner's region in {folder}: no folder matches {folder / '*' / HOME_FOLDER_NAME}."
+        )
+    return by_name
+
+
+def current_lesson(learners: Iterable[Home], entries: Catalog) -> str:
+    """Return the lesson that any learner worked on or was taken to last, or else the first lesson."""
+    return max(map(_find_latest_lesson, learners), default=(0, ""))[1] or entries[0].number
+
+
+def _find_latest_lesson(home: Home) -> tuple[float, str]:
+    changes = ((record.path.stat().st_mtime, record.lesson) for record in list_records(home))
+    at, goal = max([read_checkpoint(home), *changes])
+    return at, goal[:2]
+
+
+def select_lesson(requested: str, learners: Iterable[Home], entries: Catalog) -> CatalogEntry:
+    """Return the lesson for a number as typed, such as `5`, or the current lesson if blank. Raises NoClassError."""
+    number = requested.strip().zfill(2) if requested.strip() else current_lesson(learners, entries)
+    for entry in entries:
+        if entry.number == number:
+            return entry
+    raise NoClassError(
+        f"There is no lesson {requested.strip()}. The lessons are {entries[0].number} to {entries[-1].number}."
+    )
+
+
+def read_class_status(folder: Path, lesson: str) -> list[LearnerStatus]:
+    """Return each learner's status in a lesson. Raises NoClassError."""
+    entry = next(
+        (candidate for candidate in read_catalog(find_places().lessons) if candidate.number == lesson), None
+    )
+    homes = learner_homes(folder)
+    return mark_class_moved_on(
+        [read_learner_status(name, home, lesson, entry) for name, home in homes.items()]
+    )
+
+
+def mark_class_moved_on(learners: Sequence[LearnerStatus]) -> list[LearnerStatus]:
+    """Set whether at least half of the others have finished the lesson, or worked since each learner's last attempt.
+
+    It takes half, because somebody always works through a break.
+    """
+    times = sorted(
+        math.inf if each.is_done else each.working_since for each in learners if each.idle_seconds is not None
+    )
+
+    def has_moved_on(learner: LearnerStatus) -> bool:
+        ahead = len(times) - bisect(times, time.time() - learner.inactive_seconds)
+        return 2 * ahead >= len(times) - (learner.idle_seconds is not None)
+
+    return [replace(learner, has_class_moved_on=has_moved_on(learner)) for learner in learners]
+
+
+def count_predictions(learners: Iterable[LearnerStatus], exercise: str) -> Counter[str]:
+    """Count the learners who predicted each letter."""
+    return Counter(
+        attempts.prediction
+        for learner in learners
+        if (attempts := learner.attempts.get(exercise)) is not None and attempts.prediction
+    )
+
+
+def teacher_view_json(
+    learners: Sequence[LearnerStatus],
+    entry: CatalogEntry,
+    describe: Callable[[str], Document] = lambda _name: {},
+) -> str:
+    """Return the data for the teacher's page: a row for each learner and a column for each exercise.
+
+    `describe` returns more fields for a learner's row.
+    """
+    rows = [
+        {
+            **describe(learner.name),
+            "name": learner.name,
+            "label": learner.label,
+            "activity": learner.activity,
+            "stuck": learner.is_stuck,
+            "done": learner.is_done,
+            "at": learner.current_exercise,
+            "minutes": None if learner.idle_seconds is None else int(learner.idle_seconds // 60),
+            "tries": {
+                exercise: {
+                    "passed": attempts.passed,
+                    "failed": attempts.failures,
+                    "mistake": attempts.last_mistake,
+                    "seen": attempts.mistake_text,
+                    "hints": attempts.hints,
+                }
+                for exercise, attempts in learner.attempts.items()
+                if exercise in entry.exercises
+            },
+            "night": learner.shift
+            and {
+                "income": learner.shift.income,
+                "earned": learner.shift.earned,
+                "fixed": sum(bool(outcome.fixed) for outcome in learner.shift.outcomes),
+                "of": learner.shift.planned,
+            },
+        }
+        for learner in learners
+    ]
+    return json.dumps(
+        {
+            "lesson": f"{entry.number} {entry.title}",
+            "notebook": entry.path.name,
+            "exercises": entry.exercises,
+            "about": _describe_exercises(entry),
+            "learners": rows,
+            "predictions": _predictions_by_exercise(learners, entry),
+        }
+    )
+
+
+def projector_view_json(learners: Sequence[LearnerStatus], entry: CatalogEntry) -> str:
+    """Return the data for the page that the class sees: counts of passes and predictions, without names.
+
+    It also contains the class's total income for each minute of a shift.
+    """
+    return json.dumps(
+        {
+            "lesson": f"{entry.number} {entry.title}",
+            "learners": len(learners),
+            "about": _describe_exercises(entry),
+            "solved": {
+                exercise: sum(
+                    exercise in learner.attempts and learner.attempts[exercise].passed for learner in learners
+                )
+                for exercise in entry.exercises
+            },
+            "predictions": _predictions_by_exercise(learners, entry),
+            "income": _total_income(learners),
+        }
+    )
+
+
+@cache
+def _describe_exercises(entry: CatalogEntry) -> dict[str, Document]:
+    """Return each exercise's title, and the question and options of its prediction. Answers are left out."""
+    lesson = load_lesson(find_places().checks_path(entry.number))
+    descriptions = {}
+    for exercise in entry.exercises:
+        question, options = read_prediction(read_lesson_file(entry.path), exercise)
+        descriptions[exercise] = {
+            "title": lesson[exercise].title,
+            "extra": exercise in entry.optional_exercises,
+            "question": question,
+            "options": options,
+        }
+    return descriptions
+
+
+def _total_income(learners: Iterable[LearnerStatus]) -> list[list[int]]:
+    """Return the class's actual and expected income for each minute of a shift."""
+    incomes = [learner.shift.income for learner in learners if learner.shift]
+    minutes = zip_longest(*incomes, fillvalue=(0, 0))
+    return [[sum(column) for column in zip(*minute, strict=True)] for minute in minutes]
+
+
+def _predictions_by_exercise(
+    learners: Sequence[LearnerStatus], entry: CatalogEntry
+) -> dict[str, dict[str, int]]:
+    by_exercise = {exercise: count_predictions(learners, exercise) for exercise in entry.exercises}
+    return {exercise: dict(sorted(counts.items())) for exercise, counts in by_exercise.items() if counts}
+
+
+def read_learner_status(name: str, home: Home, lesson: str, entry: CatalogEntry | None) -> LearnerStatus:
+    record = LessonRecord(home, lesson)
+    attempts = {exercise: _parse_attempts(entry) for exercise, entry in sorted(record.entries().items())}
+    mtimes = [other.path.stat().st_mtime for other in list_records(home) if other.has_activity()]
+    moved_at, goal = read_checkpoint(home)
+    active_at = max([moved_at, *mtimes])
+    idle_seconds = max(0.0, time.time() - active_at) if active_at else None
+    passed = [exercise for exercise, summary in attempts.items() if summary.passed]
+    is_done = entry is not None and bool(entry.exercises) and not entry.unsolved_required(passed)
+    shift = load_recent_shift(home, MAX_SHIFT_AGE_SECONDS)
+    signed_in_seconds = None
+    with suppress(OSError):
+        signed_in_seconds = max(0.0, time.time() - home.info_file.stat().st_mtime)
+    typed_name = read_typed_name(home.folder.parent)
+    return LearnerStatus(
+        name,
+        attempts,
+        idle_seconds,
+        is_done,
+        shift,
+        signed_in_seconds,
+        typed_name,
+        _read_attempt_times(home),
+        latest_lesson=_find_latest_lesson(home)[1],
+        checkpoint=goal if moved_at == active_at else "",
+    )
+
+
+def _read_attempt_times(home: Home) -> tuple[float, ...]:
+    """Return the time of each exercise's first pass and last failure. The records keep no others."""
+    times = []
+    for record in list_records(home):
+        for entry in record.entries().values():
+            last = entry.get("last")
+            for timestamp in (entry.get("passed"), last.get("at") if isinstance(last, dict) else None):
+                with suppress(ValueError, OverflowError, OSError):
+                    times.append(datetime.fromisoformat(str(timestamp)).timestamp())
+    return tuple(sorted(times))
+
+
+def _parse_attempts(entry: Document) -> Attempts:
+    mistakes = entry.get("mistakes")
+    last = entry.get("last")
+    if not isinstance(last, dict):  # earlier releases stored only a count for each mistake
+        most_common = (
+            max(mistakes, key=lambda name: _to_count(mistakes[name]))
+            if isinstance(mistakes, dict) and mistakes
+            else ""
+        )
+        last = {"mistake": most_common}
+    return Attempts(
+        "passed" in entry,
+        _to_count(entry.get("tries")),
+        _to_text(last.get("mistake", "")),
+        _to_text(entry.get("prediction", ""))[:1],
+        max(_to_text(last.get("at", "")), _to_text(entry.get("passed", ""))),
+        _to_count(entry.get("hints")),
+        _to_text(last.get("seen", "")),
+    )
+
+
+def _to_count(value: object) -> int:
+    return value if isinstance(value, int) else 0
+
+
+def _to_text(value: object) -> str:
+    """Learners can edit their records, so limit the length, and drop what a terminal would execute."""
+    return "".join(char if char.isprintable() else " " for char in str(value)[:MAX_TEXT_LENGTH])

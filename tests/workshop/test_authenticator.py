@@ -1,0 +1,151 @@
+"""Tests the sign-in that docker/workshop/jupyterhub_config.py configures, without starting a hub."""
+
+from __future__ import annotations
+
+import asyncio
+import atexit
+import os
+import shutil
+import time
+from datetime import UTC, datetime
+from types import SimpleNamespace
+
+import pytest
+from tornado.web import HTTPError
+from traitlets.config.loader import PyFileConfigLoader
+from traitlets.utils.importstring import import_item
+
+from support.course.jupyterhub import WORKSHOP
+
+
+class Browser:
+    """Stands in for the hub's login handler, and keeps its cookies."""
+
+    def __init__(self, hub):
+        self.hub = hub
+        self.settings = {"login_url": "/hub/login"}
+        self.cookies = {}
+        self.find_user = hub.users.get
+
+    def get_signed_cookie(self, name, max_age_days):
+        return self.cookies.get(name) if max_age_days > 100 else None
+
+    def set_signed_cookie(self, name, value, _days, **options):
+        assert options == {"path": "/hub/login", "httponly": True}
+        self.cookies[name] = value
+
+    def get_argument(self, _name, _default):
+        return self.typed_name
+
+    async def submit(self, name, password=None):
+        self.typed_name = name
+        form = {"username": name, "password": password or (self.hub.folder / "password").read_text()}
+        user = await self.hub.authenticator.get_authenticated_user(self, form)
+        return user and (user["name"], user["admin"])
+
+    def sign_in(self, name, password=None):
+        return asyncio.run(self.submit(name, password))
+
+
+@pytest.fixture
+def load_config(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("WORKSHOP_FOLDER", str(tmp_path))
+    monkeypatch.setattr(atexit, "register", lambda function, *_, **__: function)
+    return lambda folder=WORKSHOP: PyFileConfigLoader(str(folder / "jupyterhub_config.py")).load_config()
+
+
+@pytest.fixture
+def hub(tmp_path, load_config):
+    config = load_config()
+    authenticator = import_item(config.JupyterHub.authenticator_class)(config=config)
+    return SimpleNamespace(folder=tmp_path, authenticator=authenticator, users={})
+
+
+def create_code(hub, name):
+    from aurora_lab.workshop.store import ClassStore
+
+    return ClassStore(hub.folder).create_sign_in_code(name)
+
+
+def test_configuration_admits_learners_and_the_teacher_with_their_own_passwords(hub):
+    teachers = (hub.folder / "teacher-password").read_text()
+    assert Browser(hub).sign_in("Anna") == ("anna", False)
+    assert Browser(hub).sign_in("teacher", teachers) == ("teacher", True)
+    for name, password in (("teacher", None), ("ben", "wrong"), ("ben", "pässwört"), ("ben", teachers)):
+        assert Browser(hub).sign_in(name, password) is None
+    assert Browser(hub).sign_in("ben") == ("ben", False), "a failed sign-in takes no name"
+
+
+@pytest.mark.extended
+def test_name_belongs_to_the_browser_that_took_it(hub):
+    first, second = Browser(hub), Browser(hub)
+    first.sign_in("Anna")
+    second.sign_in("Ben")
+    with pytest.raises(HTTPError, match="taken"):
+        second.sign_in("anna")
+    assert (first.sign_in("ANNA"), first.sign_in("anna", "wrong")) == (("anna", False), None)
+    assert (hub.folder / "reports" / "anna" / "name.txt").read_text() == "Anna"
+
+
+@pytest.mark.extended
+def test_only_one_of_simultaneous_sign_ins_gets_the_name(hub):
+    async def race():
+        return await asyncio.gather(*(Browser(hub).submit("anna") for _ in range(3)), return_exceptions=True)
+
+    assert sorted(type(result).__name__ for result in asyncio.run(race())) == [
+        "HTTPError",
+        "HTTPError",
+        "tuple",
+    ]
+
+
+@pytest.mark.extended
+def test_code_admits_one_new_browser_to_one_account_for_an_hour(hub):
+    for name in ("anna", "ben"):
+        Browser(hub).sign_in(name)
+    code, laptop = create_code(hub, "anna"), Browser(hub)
+    assert laptop.sign_in("ben", code) is None
+    assert laptop.sign_in("Anna", f" {code.upper()}") == laptop.sign_in("Anna") == ("anna", False)
+    assert Browser(hub).sign_in("anna", code) is None
+    assert Browser(hub).sign_in("teacher", create_code(hub, "teacher")) is None
+    code = create_code(hub, "ben")
+    os.utime(hub.folder / "reports" / "ben" / "sign-in-code", (time.time() - 3601,) * 2)
+    assert Browser(hub).sign_in("ben", code) is None
+
+
+@pytest.mark.extended
+def test_account_of_an_earlier_release_needs_a_code_but_an_unused_one_does_not(hub):
+    hub.users["_old"] = SimpleNamespace(last_activity=datetime.now(UTC))
+    hub.users["listed"] = SimpleNamespace(last_activity=None)
+    with pytest.raises(HTTPError, match="taken"):
+        Browser(hub).sign_in("_old")
+    assert Browser(hub).sign_in("_old", create_code(hub, "_old")) == ("_old", False)
+    assert Browser(hub).sign_in("listed") == ("listed", False)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("name", ["", "..", "../x", "a/b", "a\\b", ".hidden", "a\0b", "a\u200b", "x" * 300])
+def test_unusable_name_is_refused_and_leaves_nothing(hub, name):
+    with pytest.raises(HTTPError, match="Choose a name"):
+        Browser(hub).sign_in(name)
+    assert not (hub.folder / "reports").exists()
+
+
+@pytest.mark.extended
+def test_schools_authenticator_inherits_no_password_teacher_or_open_door(tmp_path, load_config):
+    (folder := tmp_path / "config").mkdir()
+    shutil.copy(WORKSHOP / "jupyterhub_config.py", folder)
+    (folder / "sign_in.py").write_text('c.JupyterHub.authenticator_class = "pam"')
+    config = load_config(folder)
+    assert (config.JupyterHub.authenticator_class, dict(config.Authenticator)) == ("pam", {})
+    assert [(each["name"], each["environment"]) for each in config.JupyterHub.services] == [("class", {})]
+
+
+@pytest.mark.extended
+def test_service_has_no_timeout_on_the_helm_charts_jupyterhub_which_refuses_it(load_config, monkeypatch):
+    from jupyterhub.services.service import Service
+
+    assert load_config().JupyterHub.services[0]["timeout"] == 300
+    monkeypatch.setattr(Service, "class_traits", dict)
+    assert "timeout" not in load_config().JupyterHub.services[0]
