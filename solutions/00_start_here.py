@@ -18,15 +18,15 @@
 # ---
 
 # %% [markdown] picture="00_the_lab.png"
-# ## Aurora on your computer
+# ## Aurora, simulated
 #
 # ![This notebook calls the RDS API with boto3, and sends SQL to an endpoint. Behind them is an Aurora cluster:
 # instances that share one volume](attachment:00_the_lab.png)
 #
 # **Amazon Aurora** is a PostgreSQL or MySQL database that AWS runs for you. It's one product of **RDS**, AWS's
 # Relational Database Service. Another is RDS for PostgreSQL. You manage both through the RDS **API**, which takes
-# requests from programs. AWS runs its services in **Regions**, such as Oregon. The **lab** simulates one on this
-# computer, with real PostgreSQL servers. It costs nothing, and it's safe to break things.
+# requests from programs. AWS runs its services in **Regions**, such as Oregon. The **lab** simulates one for
+# you, with real PostgreSQL servers. It costs nothing, and it's safe to break things.
 
 # %% [markdown]
 # This page is a **notebook**: a list of text and code **cells**. A Python process, the **kernel**, runs the code and
@@ -64,7 +64,7 @@ lab.map()  # shows your databases: none yet
 # **Predict.** You ask `rds` which versions of Aurora PostgreSQL it offers. Who answers?
 #
 # - **a** AWS, over the internet
-# - **b** a program on this computer
+# - **b** a program that runs beside this notebook
 # - **c** nobody, because you have no AWS account
 
 # %% predict="00.1"
@@ -398,9 +398,9 @@ lab.progress()
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|
-# | boto3, the AWS CLI and PostgreSQL's clients | the RDS API: a program on this computer | servers in several data centers |
+# | boto3, the AWS CLI and PostgreSQL's clients | the RDS API: a program beside this notebook | servers in several data centers |
 # <!-- held by test_aws_cli_creates_cluster_fails_over_and_registers_scalable_target, test_psql_connects_by_endpoint_name_with_tls | test_aws_cli_creates_cluster_fails_over_and_registers_scalable_target, test_unknown_cluster_name_or_foreign_arn_returns_not_found -->
-# | PostgreSQL, its transactions, its errors | instance classes: here, every instance is as fast as your computer | a server of that size |
+# | PostgreSQL, its transactions, its errors | instance classes: here, every instance is as fast as the computer that runs the lab | a server of that size |
 # <!-- held by test_writer_endpoint_reaches_writer_and_reader_endpoint_all_readers | test_instance_class_changes_neither_cpu_affinity_nor_priority -->
 # | the endpoints' names, and encrypted connections | error messages: some include extra advice | AWS's exact wording |
 # <!-- held by test_endpoint_names_have_aurora_format, test_psql_connects_with_verify_full_and_channel_binding | test_unimplemented_operation_or_parameter_gets_501 -->

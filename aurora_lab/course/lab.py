@@ -54,18 +54,12 @@ from aurora_lab.course.kernel.notebook_name import find_notebook_name
 from aurora_lab.course.kernel.outside_work import find_outside_work
 from aurora_lab.course.kernel.rerun.messages import list_losses
 from aurora_lab.course.kernel.rerun.position import Standing
+from aurora_lab.course.lesson_notebooks import read_learner_catalog
 from aurora_lab.course.overview.home_page import record_solved, refresh_home_page
 from aurora_lab.course.overview.progress_cards import format_lesson_progress, lesson_card, progress_card
 from aurora_lab.course.overview.review import read_prediction
 from aurora_lab.course.overview.review_prompt import review_in_notebook
-from aurora_lab.course.places import (
-    CatalogEntry,
-    CourseError,
-    CoursePaths,
-    find_places,
-    read_catalog,
-    read_learner_catalog,
-)
+from aurora_lab.course.places import CatalogEntry, CourseError, CoursePaths, find_places, read_catalog
 from aurora_lab.course.real_aws.api import RealAws
 from aurora_lab.course.real_aws.cell_magic import RealAwsMagic
 from aurora_lab.course.real_aws.errors import RealAwsError
@@ -285,7 +279,7 @@ class Lab(LabHelpers, MySqlHelpers):
         # Not every editor reveals the notebook's name. Then the lesson is the one that was checked last.
         for name in (self._open_notebook().name, *reversed(self._metadata)):
             for lesson in catalog:
-                if name == lesson.path.name or name in lesson.exercises:
+                if name == (lesson.own_notebook or lesson.path.name) or name in lesson.exercises:
                     return lesson_card(lesson, catalog, ProgressLog(self._home))
         return progress_card(catalog, ProgressLog(self._home))
 

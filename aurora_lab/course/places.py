@@ -6,10 +6,11 @@ import json
 import os
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence, Set
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import lru_cache
 from itertools import takewhile
 from pathlib import Path
+from urllib.parse import quote
 
 from aurora_lab.common.type_aliases import Document
 
@@ -136,6 +137,12 @@ class CatalogEntry:
     """Exercises that begin with a prediction."""
     titles: Mapping[str, str] = field(default_factory=dict, compare=False)
     """The exercises' headings, by id."""
+    own_notebook: str = field(default="", compare=False)
+    """In a learner's catalog, the path of their notebook within their folder."""
+
+    @property
+    def link(self) -> str:
+        return quote(self.own_notebook or self.path.name)
 
     def quote_title(self, exercise: str) -> str:
         """Return an exercise's title in quotes, or its id if it has no heading."""
@@ -165,29 +172,7 @@ def read_catalog(lessons: Path) -> list[CatalogEntry]:
     Results are cached until a notebook changes.
     """
     paths = (path for path in sorted(lessons.glob("*.ipynb")) if re.fullmatch(r"\d\d_\w+", path.stem))
-    return [_read_catalog_entry(path, path.stat().st_mtime_ns) for path in paths]
-
-
-def read_learner_catalog(lessons: Path, folder: Path | None) -> list[CatalogEntry]:
-    """Like `read_catalog`, for a learner whose copies in `folder` may be of an earlier edition.
-
-    An exercise that is optional in their copy stays so, and the order and the titles are those of their copy.
-    """
-
-    def adapt(entry: CatalogEntry) -> CatalogEntry:
-        if folder is None or not (path := folder / entry.path.name).is_file():
-            return entry
-        own = _read_catalog_entry(path, path.stat().st_mtime_ns)
-        # A later edition may have added optional exercises.
-        expected = [
-            name for name in entry.exercises if name in own.exercises or name not in entry.optional_exercises
-        ]
-        if sorted(own.exercises) != sorted(expected):
-            return entry
-        optional = entry.optional_exercises.intersection(expected) | own.optional_exercises
-        return replace(entry, exercises=own.exercises, optional_exercises=optional, titles=own.titles)
-
-    return list(map(adapt, read_catalog(lessons)))
+    return [read_catalog_entry(path, path.stat().st_mtime_ns) for path in paths]
 
 
 def first_unfinished_lesson(entries: list[CatalogEntry], solved: Set[str]) -> CatalogEntry | None:
@@ -199,7 +184,7 @@ def first_unfinished_lesson(entries: list[CatalogEntry], solved: Set[str]) -> Ca
 
 
 @lru_cache(128)
-def _read_catalog_entry(path: Path, _mtime_ns: int) -> CatalogEntry:
+def read_catalog_entry(path: Path, _mtime_ns: int) -> CatalogEntry:
     number, _, slug = path.stem.partition("_")
     metadata: Document = {}
     text = ""

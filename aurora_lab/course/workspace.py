@@ -154,7 +154,7 @@ class Workspace:
         try:
             files = json.loads(self.manifest_path.read_bytes())["files"]
             return {name: digest for name, digest in files.items() if isinstance(digest, str)}
-        except (FileNotFoundError, ValueError, KeyError, TypeError, AttributeError):
+        except (FileNotFoundError, ValueError, KeyError, TypeError, AttributeError, RecursionError):
             return {}
 
     def _write_manifest(self, hashes: dict[str, str]) -> None:
@@ -174,7 +174,7 @@ def _read_course_files(lessons_dir: Path) -> Iterator[tuple[str, bytes]]:
 def _hash_content(name: str, content: bytes) -> str:
     """Return a file's hash. For a notebook, hash only the cells."""
     if name.endswith(".ipynb"):
-        with suppress(ValueError, KeyError, TypeError, AttributeError):
+        with suppress(ValueError, KeyError, TypeError, AttributeError, RecursionError):
             cells = [_normalize_cell(cell) for cell in json.loads(content)["cells"]]
             content = json.dumps(cells, sort_keys=True).encode()
     return hashlib.sha256(content).hexdigest()

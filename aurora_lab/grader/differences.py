@@ -59,7 +59,7 @@ def describe_differences(verdict_name: str, *texts: str) -> str:
     """Return a sentence for each difference that shows in a failed answer, or ""."""
     text = "\n".join([verdict_name, *texts])
     return " ".join(
-        f"Unlike your notebook, the grader {difference.fact}"
+        f"{'The' if difference.topic == 'Size' else 'Unlike your notebook, the'} grader {difference.fact}"
         for difference in DIFFERENCES
         if re.search(difference.pattern, text, re.MULTILINE)
     )

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from itertools import takewhile
 
 from aurora_lab.course.formats.answers import CodeCell, ExerciseBlock
 from aurora_lab.course.formats.cell_roles import code_lines
@@ -20,9 +21,10 @@ class Suspect:
     block: int
     """The index of the block in which it runs. Cells below a check count as part of the next one."""
     cell: CodeCell
+    is_added: bool = False
 
     def describe(self) -> str:
-        if self.cell.is_scratch:
+        if self.cell.is_scratch or self.is_added:
             return f"your cell that begins with `{quote_first_line(self.cell.source)}`"
         return f"your answer to {self.cell.exercise}"
 
@@ -38,7 +40,15 @@ def list_suspects(
         answer = "\n".join(cell.source for cell in block.answer)
         if block is not program[-1] and code_lines(answer) != code_lines(solutions.get(block.exercise, "")):
             suspects.append(Suspect(index, CodeCell(answer, "answer", block.exercise)))
-    return suspects
+    return suspects + [
+        Suspect(len(program) - 1, cell, True) for cell in _list_cells_above_answer(program[-1])
+    ]
+
+
+def _list_cells_above_answer(block: ExerciseBlock) -> list[CodeCell]:
+    """Return the cells that the learner added right above the lesson's answer cell. They count as part of it."""
+    added = list(takewhile(lambda cell: not cell.id, block.answer))
+    return added if block.is_tried and len(added) < len(block.answer) else []
 
 
 def keep_suspects(
@@ -52,4 +62,6 @@ def keep_suspects(
         for cell in (*above, *program[start].before_answer)
         if not cell.is_scratch or any(cell is suspect.cell for suspect in kept)
     ]
-    return [*program[:start], replace(program[start], before_answer=cells), *program[start + 1 :]], start
+    blocks = [*program[:start], replace(program[start], before_answer=cells), *program[start + 1 :]]
+    dropped = len(_list_cells_above_answer(blocks[-1])) - sum(suspect.is_added for suspect in kept)
+    return [*blocks[:-1], replace(blocks[-1], answer=blocks[-1].answer[dropped:])], start

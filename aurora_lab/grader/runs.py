@@ -34,6 +34,10 @@ CAUSE_NOTE = "This answer failed after {}, and passed without it. No points were
 NO_CAUSE_NOTE = (
     "This answer failed at first, and passed from the exercise's proper start. No points were lost."
 )
+NOT_TRIED_NOTE = (
+    "An earlier cell may have made this answer fail. The grader didn't try it without that cell, because the notebook "
+    f"had used its {MAX_PROPER_START_RUNS} extra runs."
+)
 
 
 class Runner(NotebookRunner, Protocol):
@@ -141,6 +145,8 @@ class Runs:
             if (outcome := self._run_without(exercise, dropped)) and outcome.verdict.passed:
                 self._record(exercise, outcome)
                 return dropped
+            if self._proper_start_runs > MAX_PROPER_START_RUNS:
+                self._outcomes[exercise] = replace(self._outcomes[exercise], note=NOT_TRIED_NOTE)
         return 0
 
     def _name_cause(self, exercise: str, dropped: int) -> None:

@@ -18,7 +18,8 @@ from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.facts import load_facts
 from aurora_lab.course.glossary import load_terms
 from aurora_lab.course.learning_paths import LEARNING_PATHS
-from aurora_lab.course.places import find_places, read_learner_catalog
+from aurora_lab.course.lesson_notebooks import read_learner_catalog
+from aurora_lab.course.places import find_places
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.course.records.run_journal import read_journal

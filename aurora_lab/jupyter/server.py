@@ -10,6 +10,7 @@ import errno
 import json
 import os
 import secrets
+import shutil
 import signal
 import socket
 import urllib.error
@@ -31,6 +32,7 @@ from aurora_lab.jupyter import page_plugins
 from aurora_lab.jupyter.reverse_proxy import ReverseProxy
 from aurora_lab.jupyter.terminal import terminal_command, write_startup_files
 
+KERNEL_CONFIG = Path(__file__).parents[1] / "course" / "kernel" / "ipython_kernel_config.json"
 FIRST_PORT = 8888
 MAX_PORT_ATTEMPTS = 1000
 SETTINGS_FOLDER = "settings"
@@ -136,6 +138,9 @@ class JupyterSession:
         _write_json(config / "page_config.json", {"disabledExtensions": disabled})
         _write_json(config / "default_setting_overrides.json", BROWSER_SETTINGS)
         (custom / "custom.css").write_text(CUSTOM_CSS, encoding="utf-8")
+        # Kernels read this file from their environment's `etc`, but the one that `uv run --with` creates has none.
+        (profile := self.folder / "ipython" / "profile_default").mkdir(parents=True, exist_ok=True)
+        shutil.copyfile(KERNEL_CONFIG, profile / KERNEL_CONFIG.name)
         write_startup_files(self.folder)
         page_plugins.install_extension(self.folder / "data")
 

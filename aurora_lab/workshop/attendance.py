@@ -10,12 +10,23 @@ from pathlib import Path
 from aurora_lab.common.home import Home
 from aurora_lab.common.learner_folders import read_typed_name
 from aurora_lab.course.places import CatalogEntry
-from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.course.shift.record import SHIFT_TITLE, load_recent_shift
 from aurora_lab.grader.submissions.csv_tables import escape_formula, write_csv
+from aurora_lab.workshop.counts import count_core, count_lessons
 
-HEADER = ("learner", "lesson", "solved", "of", "done", "exercises", "first solved", "last solved")
+HEADER = (
+    "learner",
+    "lesson",
+    "solved",
+    "of",
+    "done",
+    "exercises",
+    "first solved",
+    "last solved",
+    "optional solved",
+    "filled in",
+)
 
 
 def write_attendance(
@@ -26,22 +37,28 @@ def write_attendance(
     for home in homes.values():
         name = read_typed_name(home.folder.parent)
         rows = [*_lesson_rows(home, lessons), *(_shift_rows(home) if include_shift else ())]
-        lines += [[escape_formula(name), *line] for line in rows or [["", "0", "", "no", "", "", ""]]]
+        for row in rows or [["", "0", "", "no"]]:
+            lines.append([escape_formula(name), *row, *[""] * (len(HEADER) - len(row) - 1)])
     write_csv(path, lines)
 
 
 def _lesson_rows(home: Home, lessons: Sequence[CatalogEntry]) -> Iterator[list[str]]:
     solved_at = ProgressLog(home).solved_exercises()
-    for lesson in lessons:
-        solved = [name for name in lesson.exercises if name in solved_at]
-        if solved or LessonRecord(home, lesson.number).has_activity():
-            times = sorted(filter(None, (_format_local_time(solved_at[name]) for name in solved))) or [""]
-            counts = [
-                str(len(solved)),
-                str(len(lesson.exercises)),
-                "no" if lesson.unsolved_required(solved_at) else "yes",
-            ]
-            yield [f"{lesson.number} {lesson.title}", *counts, " ".join(solved), times[0], times[-1]]
+    for lesson, counts in count_lessons(home, lessons).items():
+        times = sorted(
+            filter(None, (_format_local_time(solved_at.get(name, "")) for name in counts.solved))
+        ) or [""]
+        yield [
+            f"{lesson.number} {lesson.title}",
+            str(counts.core_solved),
+            str(count_core(lesson)),
+            "yes" if counts.is_done else "no",
+            " ".join(counts.solved),
+            times[0],
+            times[-1],
+            str(len(counts.solved) - counts.core_solved),
+            " ".join(counts.filled_in),
+        ]
 
 
 def _shift_rows(home: Home) -> Iterator[list[str]]:
@@ -49,7 +66,7 @@ def _shift_rows(home: Home) -> Iterator[list[str]]:
         handled = sum(not outcome.is_missed for outcome in shift.outcomes)
         title = f"{SHIFT_TITLE} (retry of missed incidents)" if shift.again else SHIFT_TITLE
         is_done = len(shift.outcomes) == shift.planned
-        yield [title, str(handled), str(shift.planned), "yes" if is_done else "no", "", "", ""]
+        yield [title, str(handled), str(shift.planned), "yes" if is_done else "no"]
 
 
 def _format_local_time(timestamp: str) -> str:

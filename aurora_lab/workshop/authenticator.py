@@ -8,16 +8,18 @@ from __future__ import annotations
 import hashlib
 import secrets
 import time
+import unicodedata
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 from jupyterhub.authenticators.shared import SharedPasswordAuthenticator  # type: ignore[import-untyped]
-from tornado.web import HTTPError
+from jupyterhub.utils import get_browser_protocol  # type: ignore[import-untyped]
+from tornado.web import HTTPError, create_signed_value, decode_signed_value
 from traitlets import Unicode
 
 from aurora_lab.common.learner_folders import record_typed_name
-from aurora_lab.workshop.store import CODE_FILE, REPORTS_FOLDER
+from aurora_lab.workshop.store import CODE_FILE, REPORTS_FOLDER, read_cookie_secret
 
 COOKIE_DAYS = 365
 CODE_SECONDS = 3600
@@ -26,31 +28,57 @@ NAME_TAKEN = (
     "That name is taken. Choose another, for example with your last name. If it is yours and you have changed "
     "browsers, ask your teacher for a sign-in code, and enter that as the password."
 )
+WRONG_PASSWORD = "That isn't the class's password, or a current sign-in code. Keep your name, and try again."
+WRONG_TEACHERS_PASSWORD = (
+    "That name is the teacher's, and has a password of its own. As a learner, use your name."
+)
 INVALID_NAME = "Choose a name of up to 60 characters that starts with a letter or a digit, and has no slash."
 
 
 class ClassAuthenticator(SharedPasswordAuthenticator):  # type: ignore[misc]
     folder = Unicode(help="The folder of the class service.").tag(config=True)
 
-    async def authenticate(self, handler: Any, data: dict[str, str]) -> dict[str, Any] | None:
+    async def authenticate(self, handler: Any, data: dict[str, str]) -> dict[str, Any]:
+        """Raise HTTPError with a message for the form, or return the user.
+
+        The base class only supplies the settings. In JupyterHub 5.5.0, it admits `Teacher` with the class's password.
+        """
         name = self.normalize_username(data["username"])
-        # The base class can only compare ASCII.
-        user: dict[str, Any] | None = (
-            await super().authenticate(handler, data) if data["password"].isascii() else None
-        )
-        if name in self.admin_users:
-            return user
+        password = data["password"]
+        if name in map(self.normalize_username, self.admin_users):
+            if not _matches(password, self.admin_password):
+                raise HTTPError(403, WRONG_TEACHERS_PASSWORD)
+            return {"name": name, "admin": True, "groups": []}
         account = Path(self.folder, REPORTS_FOLDER, name)
         cookie = f"aurora-lab-{hashlib.sha256(name.encode()).hexdigest()[:16]}"
-        if self.validate_username(name) and _use_code(account / CODE_FILE, data["password"]):
-            user = {"name": name, "admin": False, "groups": []}
-        elif user is None:
-            return None
-        elif not handler.get_signed_cookie(cookie, max_age_days=COOKIE_DAYS):
-            self._claim(handler, data["username"], account)
-        # With this path, the cookie never reaches a learner's server.
-        handler.set_signed_cookie(cookie, "1", COOKIE_DAYS, path=handler.settings["login_url"], httponly=True)
-        return user
+        groups_by_password = {self.user_password: [], **getattr(self, "password_groups", {})}
+        groups = next(
+            (names for known, names in groups_by_password.items() if _matches(password, known)), None
+        )
+        if not (self.validate_username(name) and _use_code(account / CODE_FILE, password)):
+            if groups is None:
+                raise HTTPError(403, WRONG_PASSWORD)
+            if not self._has_cookie(handler, cookie):
+                self._claim(handler, data["username"], account)
+        self._set_cookie(handler, cookie)
+        return {"name": name, "admin": False, "groups": groups or []}
+
+    def _has_cookie(self, handler: Any, cookie: str) -> bool:
+        """Release beaa3c71 signed it with the hub's secret, which a new installation of the Helm chart replaces."""
+        keys = (read_cookie_secret(Path(self.folder)), handler.settings["cookie_secret"])
+        return any(decode_signed_value(key, cookie, handler.get_cookie(cookie), COOKIE_DAYS) for key in keys)
+
+    def _set_cookie(self, handler: Any, cookie: str) -> None:
+        public_url = handler.settings.get("public_url")
+        scheme = public_url.scheme if public_url else get_browser_protocol(handler.request)
+        handler.set_cookie(
+            cookie,
+            create_signed_value(read_cookie_secret(Path(self.folder)), cookie, "1"),
+            expires_days=COOKIE_DAYS,
+            path=handler.settings["login_url"],  # With this path, it never reaches a learner's server.
+            httponly=True,
+            secure=scheme == "https",
+        )
 
     def _claim(self, handler: Any, typed_name: str, account: Path) -> None:
         """Reserve a new name, or raise HTTPError. It doesn't await, so two sign-ins can't both succeed."""
@@ -64,6 +92,12 @@ class ClassAuthenticator(SharedPasswordAuthenticator):  # type: ignore[misc]
             raise HTTPError(403, NAME_TAKEN)
         account.mkdir(parents=True)
         record_typed_name(account.parent, typed_name)
+
+
+def _matches(typed: str, password: str | None) -> bool:
+    """Keyboards differ in whether an accent is a character of its own."""
+    first, second = (unicodedata.normalize("NFC", text or "").encode() for text in (typed, password))
+    return bool(password) and secrets.compare_digest(first, second)
 
 
 def _use_code(path: Path, password: str) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import urllib.error
 import urllib.request
+from http import HTTPStatus
 from http.client import HTTPException
 
 from aurora_lab.common.json_text import parse_json_object
@@ -18,6 +19,10 @@ DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 class RefusedError(CourseError):
     """The service has understood the request and refused it, so a retry won't help."""
+
+
+class NotStoredError(CourseError):
+    """The service is running, but can't write. A retry may help."""
 
 
 def call_class_service(
@@ -37,8 +42,11 @@ def call_class_service(
             return bytes(response.read())
     except urllib.error.HTTPError as error:
         with error:
-            if error.code < 500 and (message := parse_json_object(error.read()).get("error")):
-                raise RefusedError(message) from error
+            message = parse_json_object(error.read()).get("error")
+        if message and error.code < 500:
+            raise RefusedError(message) from error
+        if message and error.code == HTTPStatus.INSUFFICIENT_STORAGE:
+            raise NotStoredError(message) from error
         raise CourseError(f"{url} answered with {error}. Check that the class's hub runs there.") from error
     except (OSError, ValueError, HTTPException) as error:
         raise CourseError(

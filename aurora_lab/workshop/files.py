@@ -19,8 +19,10 @@ from aurora_lab.common.learner_folders import (
     WORKSPACE_FOLDER_NAME,
     read_typed_name,
 )
-from aurora_lab.course.places import find_places
+from aurora_lab.course.lesson_notebooks import find_notebooks, list_notebooks
+from aurora_lab.course.places import find_places, read_catalog
 from aurora_lab.course.workspace import Workspace
+from aurora_lab.workshop.counts import count_lessons
 
 SCAN_SECONDS = 0.5
 """How often a learner's server looks for changed files."""
@@ -30,6 +32,7 @@ REPORTED_FILE = re.compile(
     r"region/(progress\.txt|course/(lesson-[0-9]{2}\.json|night\.json|checkpoint\.txt))"
     r"|aurora-lab/[^/\0.][^/\0]*\.ipynb"
 )
+MISSING_FILE = "missing.txt"
 
 
 def list_reported_files(home: Path, workspace: Path) -> Iterator[tuple[str, Path]]:
@@ -37,25 +40,61 @@ def list_reported_files(home: Path, workspace: Path) -> Iterator[tuple[str, Path
     for prefix, folder, pattern in (
         (f"{HOME_FOLDER_NAME}/course", home / "course", "*"),
         (HOME_FOLDER_NAME, home, "progress.txt"),
-        (WORKSPACE_FOLDER_NAME, workspace, "*.ipynb"),
     ):
         for path in folder.glob(pattern):
             if REPORTED_FILE.fullmatch(name := f"{prefix}/{path.name}") and path.is_file():
                 yield name, path
+    for name, path in name_notebooks(workspace).items():
+        yield f"{WORKSPACE_FOLDER_NAME}/{name}", path
+
+
+def name_notebooks(workspace: Path) -> dict[str, Path]:
+    """Give each lesson's notebook the lesson's file name, and any other a name that is made of its path."""
+    catalog = read_catalog(find_places().lessons)
+    of_lessons = find_notebooks(workspace, catalog)
+    named = {entry.path.name: of_lessons[entry.number] for entry in catalog}
+    for path in list_notebooks(workspace):
+        if path not in of_lessons.values():
+            # The grader would believe a name that looks like someone else's upload to a learning platform.
+            stem = re.sub(r"[\W_]", "-", str(path.relative_to(workspace).with_suffix("")))
+            while (name := f"{stem}.ipynb") in named:
+                stem += "-"
+            named[name] = path
+    return {name: path for name, path in named.items() if path.is_file()}
 
 
 def write_notebooks_zip(path: Path, homes: Mapping[str, Home]) -> None:
-    """Write the notebooks that the learners have worked in, for `aurora-lab grade`. Raises OSError."""
-    lessons = {lesson.name for lesson in find_places().lessons.iterdir()}
+    """Write the notebooks that the learners have worked in, for `aurora-lab grade`. Raises OSError.
+
+    If solved exercises have no notebook, MISSING_FILE says whose.
+    """
+    catalog = read_catalog(find_places().lessons)
+    missing = []
     with ZipFile(path, "w", ZIP_DEFLATED, strict_timestamps=False) as archive:
         for home in homes.values():
+            learner = read_typed_name(home.folder.parent)
             workspace = Workspace(home.folder.parent / WORKSPACE_FOLDER_NAME)
-            learner = read_typed_name(home.folder.parent).replace("\\", "_")
-            for file in filter(workspace.has_own_work, sorted(workspace.folder.glob("[!.]*.ipynb"))):
-                # The grader would believe a name that looks like someone else's upload to a learning platform.
-                name = file.name if file.name in lessons else re.sub(r"[\W_]", "-", file.stem) + ".ipynb"
-                with suppress(FileNotFoundError):
-                    archive.write(file, f"{learner}/{WORKSPACE_FOLDER_NAME}/{name}")
+            written = set()
+            for name, file in name_notebooks(workspace.folder).items():
+                with suppress(FileNotFoundError, PermissionError):
+                    if workspace.has_own_work(file):
+                        archive.write(
+                            file, "/".join([learner.replace("\\", "_"), WORKSPACE_FOLDER_NAME, name])
+                        )
+                        written.add(name)
+            missing += [
+                f"{learner} has solved {', '.join(counts.solved)}, but there is no notebook of that lesson.\n"
+                for entry, counts in count_lessons(home, catalog).items()
+                if counts.solved and entry.path.name not in written
+            ]
+        if missing:
+            archive.writestr(MISSING_FILE, "".join(missing))
+
+
+def read_missing(path: Path) -> str:
+    """Return what a zip file of notebooks says that it lacks."""
+    with ZipFile(path) as archive:
+        return archive.read(MISSING_FILE).decode() if MISSING_FILE in archive.namelist() else ""
 
 
 def write_records_tar(path: Path, homes: Mapping[str, Home]) -> None:

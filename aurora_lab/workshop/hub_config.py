@@ -6,11 +6,16 @@ import sys
 from pathlib import Path
 from typing import Any
 
+from jupyterhub import orm  # type: ignore[import-untyped]
 from jupyterhub.services.service import Service  # type: ignore[import-untyped]
+from sqlalchemy import event
+from tornado.web import HTTPError
 
-SIGN_IN_HINT = (
-    "Username: a name that nobody else here has, such as your first and last name. It is yours for the whole course, "
-    "in this browser. Password: the one that your teacher shows."
+from aurora_lab.workshop.hub_api import SCOPES
+
+SIGN_IN_TEMPLATES = Path(__file__).with_name("templates") / "hub"
+CANNOT_RENAME = (
+    "An account can't be renamed, because the learner's files and grades are stored under its name."
 )
 
 
@@ -25,14 +30,19 @@ def configure_class(config: Any, folder: Path, url: str, listen: str = "") -> No
     if hub.authenticator_class == "shared-password":
         hub.authenticator_class = "aurora_lab.workshop.authenticator.ClassAuthenticator"
         config.ClassAuthenticator.folder = str(folder)
-        hub.template_vars = {"announcement_login": SIGN_IN_HINT, **hub.get("template_vars", {})}
+        hub.template_vars = {"has_class_password": True, **hub.get("template_vars", {})}
         environment["CLASS_PASSWORD"] = config.SharedPasswordAuthenticator.get("user_password", "")
+    hub.template_paths = [*hub.get("template_paths", []), str(SIGN_IN_TEMPLATES)]
+    if "proxy_class" not in hub:
+        hub.proxy_class = "aurora_lab.workshop.proxy.DownloadedProxy"
+    hub.load_roles = [*hub.get("load_roles", []), {"name": "class", "scopes": SCOPES, "services": ["class"]}]
+    event.listen(orm.User.name, "set", _refuse_rename, active_history=True)
     hub.default_url = _find_landing_page
     hub.service_check_interval = 0  # The check only logs, and raises if it runs while the hub is stopping.
     service: dict[str, Any] = {
         "name": "class",
         "url": url,
-        "command": [sys.executable, "-P", "-m", "aurora_lab.workshop.service", str(folder), listen],
+        "command": [sys.executable, "-P", "-m", "aurora_lab.workshop", str(folder), listen],
         "environment": environment,
         "oauth_no_confirm": True,
     }
@@ -46,3 +56,9 @@ def configure_class(config: Any, folder: Path, url: str, listen: str = "") -> No
 def _find_landing_page(handler: Any) -> str:
     """Send a teacher to the dashboard. For everyone else, "" leaves the choice to the hub."""
     return f"{handler.base_url}services/class/" if handler.current_user and handler.current_user.admin else ""
+
+
+def _refuse_rename(_user: object, new: str, old: object, _initiator: object) -> None:
+    """JupyterHub has no setting or hook for this."""
+    if isinstance(old, str) and new != old:
+        raise HTTPError(400, CANNOT_RENAME)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import atexit
 import os
 import secrets
-import socket
 import sys
 from contextlib import suppress
 from pathlib import Path
@@ -16,6 +15,9 @@ from tornado.web import RequestHandler
 
 from aurora_lab.common.environment import CA_VARIABLES, PROXY_VARIABLES
 from aurora_lab.common.learner_folders import TEACHER_USER, list_homes, record_typed_name
+from aurora_lab.common.ports import find_free_port, is_port_free
+from aurora_lab.common.timeouts import wait_until
+from aurora_lab.course.formats.notebooks import decode_text
 from aurora_lab.emulator.client.client import RegionError, begin_stopping_region
 from aurora_lab.workshop.client import CLASS_URL_VARIABLE
 from aurora_lab.workshop.hub_config import configure_class
@@ -24,13 +26,7 @@ PASSWORD_LENGTHS = {"password": 8, "teacher-password": 32}
 DOWNLOAD_VARIABLES = (*CA_VARIABLES, *PROXY_VARIABLES, "no_proxy", "NO_PROXY", "CONDA_CHANNEL_ALIAS")
 """A learner's region may download an engine, but the hub passes on hardly any variable by itself."""
 DOCKER_SERVICE_PORT = 10101
-PROXY_SCRIPT = """
-from tornado.httpclient import AsyncHTTPClient
-AsyncHTTPClient.configure(None, max_clients=10_000, max_body_size=2**31)
-from configurable_http_proxy.cli import main
-main()
-"""
-"""By default, the proxy forwards only ten requests at a time, and no response over 100 MB."""
+SERVICE_PORT_FILE = "class-port"
 
 
 def enter_workshop_folder() -> Path:
@@ -46,9 +42,9 @@ def configure_passwords(config: Any, folder: Path) -> None:
     passwords = {}
     for name, length in PASSWORD_LENGTHS.items():
         path = folder / name
-        if not path.exists() or not path.read_text().strip():
+        if not path.exists() or not path.read_bytes().strip():
             path.write_text(secrets.token_hex(length // 2))
-        passwords[name] = path.read_text().strip()
+        passwords[name] = decode_text(path.read_bytes()).strip()
         _announce(f"{name}: {passwords[name]}")
     config.JupyterHub.authenticator_class = "shared-password"
     config.SharedPasswordAuthenticator.user_password = passwords["password"]
@@ -61,9 +57,7 @@ def configure_one_server(config: Any, folder: Path) -> None:
     """Add the class service and the proxy, and run each learner's server as a process of this user."""
     if os.geteuid() == 0:
         _announce("Unless learners have containers, they are root, like you. See Security in hosting.md.")
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        service_url = f"http://127.0.0.1:{probe.getsockname()[1]}"
+    service_url = f"http://127.0.0.1:{_choose_service_port(folder)}"
     configure_class(config, folder, service_url, "127.0.0.1")
 
     def keep_typed_name(
@@ -86,8 +80,6 @@ def configure_one_server(config: Any, folder: Path) -> None:
     # A whole class starts and stops at once.
     config.Spawner.start_timeout = config.Spawner.http_timeout = 300
     config.LocalProcessSpawner.interrupt_timeout = 60
-    # The hub's progress page sends one request, which is answered only when the learner's server is ready.
-    config.ConfigurableHTTPProxy.command = [sys.executable, "-c", PROXY_SCRIPT, "--proxy-timeout", "600000"]
     atexit.register(stop_regions, folder / "learners")
     atexit.register(_terminate_children)
 
@@ -120,6 +112,19 @@ def stop_regions(folder: Path) -> None:
                 wait_until_stopped()
         except RegionError as error:
             sys.stderr.write(f"The region of {name} is still running: {error}\n")
+
+
+def _choose_service_port(folder: Path) -> int:
+    """Keep the last run's port. Learners' servers outlive a hub that is killed, and go on reporting to that port."""
+    path = folder / SERVICE_PORT_FILE
+    with suppress(OSError, ValueError, OverflowError):
+        port = int(path.read_text())
+        # The service of a hub that has just been killed needs a moment to exit.
+        if wait_until(lambda: is_port_free("127.0.0.1", port), 3):
+            return port
+    port = find_free_port()
+    path.write_text(str(port))
+    return port
 
 
 def _terminate_children() -> None:

@@ -19,6 +19,7 @@ from itertools import pairwise, zip_longest
 from pathlib import Path
 
 from aurora_lab.common.home import Home
+from aurora_lab.common.json_text import parse_json_object
 from aurora_lab.common.learner_folders import HOME_FOLDER_NAME, TEACHER_USER, list_homes, read_typed_name
 from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.exercises import load_lesson
@@ -28,7 +29,10 @@ from aurora_lab.course.places import Catalog, CatalogEntry, find_places, read_ca
 from aurora_lab.course.records.checkpoint_record import read_checkpoint
 from aurora_lab.course.records.lesson_record import LessonRecord, list_records
 from aurora_lab.course.shift.record import ShiftRecord, load_recent_shift
+from aurora_lab.workshop.counts import LessonCounts, count_lessons
 
+STATE_FILE = "class.json"
+"""Beside the learners' folder: the moves, the requests for help, and the accounts that are no learners."""
 STUCK_SECONDS = 600
 """A learner who has made no attempt for this long, since the last one or since signing in, may need help."""
 MOVED_ON_SECONDS = 300
@@ -58,6 +62,7 @@ class Attempts:
     hints: int = 0
     last_seen: str = ""
     """What the last failed check saw. It is empty in the records of earlier releases."""
+    is_filled_in: bool = False
 
     @property
     def mistake_text(self) -> str:
@@ -72,7 +77,7 @@ class LearnerStatus:
     idle_seconds: float | None
     """The time since the last attempt; None if there was none."""
     is_done: bool = False
-    """Whether the lesson is done. Optional exercises don't count."""
+    """See `LessonCounts`."""
     shift: ShiftRecord | None = None
     """The learner's shift, if it is recent."""
     signed_in_seconds: float | None = None
@@ -136,7 +141,11 @@ class LearnerStatus:
 
 def learner_homes(folder: Path) -> dict[str, Home]:
     """Return each learner's home by name. Raise NoClassError if there are none."""
-    by_name = {name: home for name, home in list_homes(folder).items() if name != TEACHER_USER}
+    others = [TEACHER_USER]
+    with suppress(OSError):
+        state = parse_json_object((folder.parent / STATE_FILE).read_bytes())
+        others += [*state.get("teachers", ()), *state.get("deleted", ())]
+    by_name = {name: home for name, home in list_homes(folder).items() if name not in others}
     if not by_name:
         raise NoClassError(
             f"There is no learner's region in {folder}: no folder matches {folder / '*' / HOME_FOLDER_NAME}."
@@ -146,7 +155,9 @@ def learner_homes(folder: Path) -> dict[str, Home]:
 
 def current_lesson(learners: Iterable[Home], entries: Catalog) -> str:
     """Return the lesson that any learner worked on or was taken to last, or else the first lesson."""
-    return max(map(_find_latest_lesson, learners), default=(0, ""))[1] or entries[0].number
+    numbers = {entry.number for entry in entries}
+    latest = [(at, number) for at, number in map(_find_latest_lesson, learners) if number in numbers]
+    return max(latest, default=(0, entries[0].number))[1]
 
 
 def _find_latest_lesson(home: Home) -> tuple[float, str]:
@@ -206,6 +217,7 @@ def teacher_view_json(
     learners: Sequence[LearnerStatus],
     entry: CatalogEntry,
     describe: Callable[[str], Document] = lambda _name: {},
+    **more: object,
 ) -> str:
     """Return the data for the teacher's page: a row for each learner and a column for each exercise.
 
@@ -220,6 +232,7 @@ def teacher_view_json(
             "stuck": learner.is_stuck,
             "done": learner.is_done,
             "at": learner.current_exercise,
+            "in": learner.latest_lesson,
             "minutes": None if learner.idle_seconds is None else int(learner.idle_seconds // 60),
             "tries": {
                 exercise: {
@@ -228,6 +241,7 @@ def teacher_view_json(
                     "mistake": attempts.last_mistake,
                     "seen": attempts.mistake_text,
                     "hints": attempts.hints,
+                    "filled": attempts.is_filled_in,
                 }
                 for exercise, attempts in learner.attempts.items()
                 if exercise in entry.exercises
@@ -249,6 +263,7 @@ def teacher_view_json(
             "exercises": entry.exercises,
             "about": _describe_exercises(entry),
             "learners": rows,
+            **more,
             "predictions": _predictions_by_exercise(learners, entry),
         }
     )
@@ -313,8 +328,11 @@ def read_learner_status(name: str, home: Home, lesson: str, entry: CatalogEntry 
     moved_at, goal = read_checkpoint(home)
     active_at = max([moved_at, *mtimes])
     idle_seconds = max(0.0, time.time() - active_at) if active_at else None
-    passed = [exercise for exercise, summary in attempts.items() if summary.passed]
-    is_done = entry is not None and bool(entry.exercises) and not entry.unsolved_required(passed)
+    counts = count_lessons(home, [entry]).get(entry, LessonCounts()) if entry else LessonCounts()
+    for exercise in (*counts.solved, *counts.filled_in):
+        is_solved = exercise in counts.solved
+        tried = attempts.get(exercise) or _parse_attempts({})
+        attempts[exercise] = replace(tried, passed=is_solved, is_filled_in=not is_solved)
     shift = load_recent_shift(home, MAX_SHIFT_AGE_SECONDS)
     signed_in_seconds = None
     with suppress(OSError):
@@ -324,7 +342,7 @@ def read_learner_status(name: str, home: Home, lesson: str, entry: CatalogEntry 
         name,
         attempts,
         idle_seconds,
-        is_done,
+        counts.is_done,
         shift,
         signed_in_seconds,
         typed_name,

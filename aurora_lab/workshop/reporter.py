@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import re
 import subprocess
 import sys
 import threading
@@ -19,21 +20,35 @@ from typing import Any
 from urllib.parse import quote
 
 from jupyter_server.auth.decorator import authorized
-from jupyter_server.base.handlers import APIHandler
+from jupyter_server.base.handlers import APIHandler, JupyterHandler
 from jupyter_server.utils import url_path_join
 from tornado import web
 
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.common.json_text import parse_json_object
 from aurora_lab.common.type_aliases import Document
-from aurora_lab.course.formats.notebooks import MAX_NOTEBOOK_BYTES
-from aurora_lab.course.places import CourseError
+from aurora_lab.course.formats.last_save import read_last_save
+from aurora_lab.course.formats.notebooks import MAX_NOTEBOOK_BYTES, NotebookError
+from aurora_lab.course.lesson_notebooks import find_notebook
+from aurora_lab.course.places import CourseError, find_places, read_catalog
 from aurora_lab.course.records.checkpoint_record import read_checkpoint
 from aurora_lab.course.workspace import Workspace, find_lesson, resolve_workspace
-from aurora_lab.workshop.client import RefusedError, call_class_service
+from aurora_lab.workshop.client import NotStoredError, RefusedError, call_class_service
 from aurora_lab.workshop.files import CHECK_IN_SECONDS, SCAN_SECONDS, list_reported_files
+from aurora_lab.workshop.progress import current_lesson, read_learner_status
+from aurora_lab.workshop.visits import copy_for_teacher, is_visitor
 
 TIMEOUT_SECONDS = 10
+SILENCE_SECONDS = 15
+"""How long reports may fail before the learner is told. A hub may be restarting."""
+KERNEL_DEATH_SECONDS = 300
+"""How long it is shown that a kernel has died."""
+KERNEL_DIED = "A notebook's kernel died and was restarted, so its variables are gone."
+OUT_OF_MEMORY = (
+    "The server ran out of memory, and a notebook's kernel was restarted. Did a cell build a large value?"
+)
+OOM_COUNTERS = ("memory.events", "memory/memory.oom_control")
+"""The files of cgroups 2 and 1."""
 VISIT_SECONDS = 70
 """How long a visitor's tab counts as open. A browser lets a tab in the background poll only once a minute."""
 
@@ -43,21 +58,45 @@ class Reporter:
         self.home = home
         self.instructions: Document = {}
         self.visited_at = 0.0
+        self.teachers_copy = ""
         self.moving_to = ""
         self.move_error = ""
         self._workspace = Workspace(workspace)
         self._lock = threading.Lock()
-        self._versions: dict[str, tuple[int, int]] = {}
-        """The time and size of each file when it was last handled."""
-        self._refusals: dict[str, str] = {}
+        self._versions: dict[str, tuple[int, int, int]] = {}
+        """The time, size and inode of each file when it was last handled."""
+        self._problems: dict[str, str] = {}
+        """Why a file hasn't been stored."""
         self._checked_in_at = 0.0
+        self._answered_at = time.time()
+        self._failure = ""
+        self._kernel_death = (0.0, "")
+        self._oom_kills = count_oom_kills()
 
     def run(self) -> None:
         while True:
-            # The hub may be restarting. What wasn't sent is tried again.
-            with suppress(CourseError, OSError):
-                self.report(check_in=time.time() - self._checked_in_at > CHECK_IN_SECONDS)
+            self.try_report()
             time.sleep(SCAN_SECONDS)
+
+    def try_report(self) -> None:
+        try:
+            self.report(check_in=time.time() - self._checked_in_at > CHECK_IN_SECONDS)
+        except (CourseError, OSError) as error:  # What wasn't sent is tried again.
+            self._failure = f"Your work isn't reaching your teacher. {error}"
+
+    @property
+    def problem(self) -> str:
+        is_cut_off = self._failure and time.time() - self._answered_at > SILENCE_SECONDS
+        return self._failure if is_cut_off else self._find_reported_problem()
+
+    def _find_reported_problem(self) -> str:
+        died_at, death = self._kernel_death
+        recent_death = death if time.time() - died_at < KERNEL_DEATH_SECONDS else ""
+        return self.move_error or next(iter(self._problems.values()), recent_death)
+
+    def record_kernel_death(self) -> None:
+        before, self._oom_kills = self._oom_kills, count_oom_kills()
+        self._kernel_death = time.time(), OUT_OF_MEMORY if self._oom_kills > before else KERNEL_DIED
 
     def report(self, *, check_in: bool = True, **fields: str) -> None:
         """Send the files that have changed, and fetch the teacher's instructions. Raises CourseError and OSError."""
@@ -65,34 +104,43 @@ class Reporter:
             files = dict(list_reported_files(self.home.folder, self._workspace.folder))
             for name in self._versions.keys() - files.keys():
                 self._send_file(name, None)
-                del self._versions[name]
+                self._versions.pop(name, None)
             for name, path in files.items():
-                stat = path.stat()
-                if self._versions.get(name) != (version := (stat.st_mtime_ns, stat.st_size)):
-                    if stat.st_size:  # JupyterLab empties a file before it writes it.
-                        self._send_file(name, path)
-                    self._versions[name] = version
+                # JupyterLab replaces a file when it saves it.
+                with suppress(FileNotFoundError):
+                    stat = path.stat()
+                    version = stat.st_mtime_ns, stat.st_size, stat.st_ino
+                    is_due = self._versions.get(name) != version and (check_in or name not in self._problems)
+                    if is_due and stat.st_size and self._send_file(name, path):
+                        self._versions[name] = version
             if check_in:
-                self._checked_in_at = time.time()
-                problem = self.move_error or next(iter(self._refusals.values()), "")
-                body = json.dumps({"problem": problem[:300], **fields}).encode()
-                response = call_class_service("learner/report/", body, timeout=TIMEOUT_SECONDS)
-                instructions = parse_json_object(response)
-                if instructions.get("offer") != self.instructions.get("offer"):
-                    self.move_error = ""
-                self.instructions = {**instructions, "problem": problem}
+                self._check_in(fields)
 
-    def _send_file(self, name: str, path: Path | None) -> None:
-        self._refusals.pop(name, None)
+    def _check_in(self, fields: dict[str, str]) -> None:
+        self._checked_in_at = time.time()
+        problem = self._find_reported_problem()[:300]
+        body = json.dumps({"problem": problem, "moving_to": self.moving_to, **fields}).encode()
+        instructions = parse_json_object(call_class_service("learner/report/", body, timeout=TIMEOUT_SECONDS))
+        self._answered_at = time.time()
+        self._failure = ""
+        if instructions.get("offer") != self.instructions.get("offer"):
+            self.move_error = ""
+        self.instructions = instructions
+
+    def _send_file(self, name: str, path: Path | None) -> bool:
+        """Return False if it is worth sending again as it is."""
         try:
             content = self._read_file(path) if path else b""
-            # An untouched lesson is only worth a request if it replaces the learner's work, as after a reset.
-            if content or name in self._versions:
+            # The hub keeps its copy of a notebook that is gone or untouched, but deletes a record.
+            if content or not name.endswith(".ipynb"):
                 age = time.time() - path.stat().st_mtime if path else 0
                 route = f"learner/report/{quote(name, errors='replace')}?age={age:.3f}"
                 call_class_service(route, content, method="PUT", timeout=TIMEOUT_SECONDS)
-        except (RefusedError, PermissionError) as error:
-            self._refusals[name] = f"{name.rpartition('/')[2]} hasn't reached the teacher. {error}"
+        except (RefusedError, NotStoredError, PermissionError) as error:
+            self._problems[name] = f"{path.name if path else name} hasn't reached the teacher. {error}"
+            return not isinstance(error, NotStoredError)
+        self._problems.pop(name, None)
+        return True
 
     def _read_file(self, path: Path) -> bytes:
         if path.stat().st_size > MAX_NOTEBOOK_BYTES:
@@ -104,11 +152,31 @@ class Reporter:
                 if isinstance(entry, dict):
                     entry.pop("evidence", None)
             return json.dumps(entries).encode()
-        return path.read_bytes() if self._workspace.has_own_work(path) else b""
+        if path.suffix != ".ipynb":
+            return path.read_bytes()
+        if "cells" not in parse_json_object(content := read_last_save(path).content):
+            raise RefusedError("It is damaged. The teacher keeps its last good version.")
+        return content if self._workspace.has_own_work(path) else b""
+
+    def locate(self, goal: str) -> str:
+        """Return the path within the workspace of a lesson's or an exercise's notebook."""
+        folder = self._workspace.folder
+        return find_notebook(folder, find_lesson(goal[:2])).relative_to(folder).as_posix()
+
+    def prepare_visit(self) -> None:
+        """Copy the notebook in which the learner needs help, or worked last. Raises NotebookError and OSError."""
+        lesson = current_lesson([self.home], read_catalog(find_places().lessons))
+        status = read_learner_status("", self.home, lesson, None)
+        asked = self.instructions.get("help", "")
+        goal = asked if asked[:2].isdecimal() else status.checkpoint or status.current_exercise or lesson
+        copy = copy_for_teacher(self._workspace.folder / self.locate(goal), goal)
+        self.teachers_copy = copy.relative_to(self._workspace.folder).as_posix()
 
     def move(self) -> None:
         """Run the checkpoint for `moving_to`."""
         try:
+            with suppress(CourseError, OSError):
+                self.report()
             command = [sys.executable, "-P", "-m", "aurora_lab.cli", "checkpoint", self.moving_to, "--yes"]
             result = subprocess.run(
                 command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
@@ -121,13 +189,26 @@ class Reporter:
             self.moving_to = ""
 
 
+def count_oom_kills() -> int:
+    """Return how many of the container's processes were killed for lack of memory, as far as Linux tells."""
+    for name in OOM_COUNTERS:
+        with suppress(OSError):
+            if match := re.search(r"^oom_kill (\d+)", Path("/sys/fs/cgroup", name).read_text(), re.MULTILINE):
+                return int(match[1])
+    return 0
+
+
 @cache
 def get_reporter() -> Reporter:
     return Reporter(Home(default_home()), resolve_workspace(None))
 
 
 class ClassHandler(APIHandler):
-    """Responds with the state for the page. A POST first asks for help (`{"help": …}`), or follows the offer."""
+    """Responds with the state for the page.
+
+    A POST first does one thing: `{"help": …}` asks for help, `{"goal": …}` follows the offer, `{"visit": true}` copies
+    a notebook for the teacher, and `{"kernelDied": true}` reports that.
+    """
 
     auth_resource = "kernels"
 
@@ -138,19 +219,19 @@ class ClassHandler(APIHandler):
 
     def _respond(self) -> None:
         reporter = get_reporter()
-        owner = os.environ["JUPYTERHUB_USER"]
-        if is_visitor := self.current_user.username != owner:
+        if is_visitor(self.current_user):
             reporter.visited_at = time.time()
         arrived_at, goal = read_checkpoint(reporter.home)
         state = {
             **reporter.instructions,
-            "owner": owner,
-            "isVisitor": is_visitor,
+            "problem": reporter.problem,
+            "owner": os.environ["JUPYTERHUB_USER"],
+            "isVisitor": is_visitor(self.current_user),
             "hasVisitor": time.time() - reporter.visited_at < VISIT_SECONDS,
-            "wasVisited": bool(reporter.visited_at),
+            "teachersCopy": reporter.teachers_copy,
             "movingTo": reporter.moving_to,
             "moveError": reporter.move_error,
-            "checkpoint": goal and {"at": arrived_at, "goal": goal, "path": find_lesson(goal[:2]).path.name},
+            "checkpoint": {"at": arrived_at, "goal": goal, "path": reporter.locate(goal)} if goal else None,
         }
         self.finish(json.dumps(state))
 
@@ -159,7 +240,14 @@ class ClassHandler(APIHandler):
     async def post(self) -> None:
         reporter = get_reporter()
         body = parse_json_object(self.request.body)
-        if "help" in body:
+        if "visit" in body:
+            try:
+                await asyncio.to_thread(reporter.prepare_visit)
+            except (NotebookError, OSError) as error:
+                raise web.HTTPError(409, "Their notebook can't be copied. %s", error) from error
+        elif "kernelDied" in body:
+            reporter.record_kernel_death()
+        elif "help" in body:
             try:
                 await asyncio.to_thread(reporter.report, help=str(body["help"]))
             except CourseError as error:
@@ -175,7 +263,22 @@ class ClassHandler(APIHandler):
         self._respond()
 
 
+class StartHandler(JupyterHandler):
+    """Opens the lesson in which the class is now, however long ago this server started."""
+
+    @web.authenticated
+    async def get(self) -> None:
+        reporter = get_reporter()
+        lesson = current_lesson([reporter.home], read_catalog(find_places().lessons))
+        with suppress(CourseError, KeyError):
+            position = await asyncio.to_thread(
+                call_class_service, "learner/position", timeout=TIMEOUT_SECONDS
+            )
+            lesson = parse_json_object(position)["lesson"]
+        self.redirect(url_path_join(self.base_url, "lab/tree", quote(reporter.locate(lesson))))
+
+
 def _load_jupyter_server_extension(server: Any) -> None:
-    route = url_path_join(server.web_app.settings["base_url"], "aurora-lab", "class")
-    server.web_app.add_handlers(".*$", [(route, ClassHandler)])
+    root = re.escape(url_path_join(server.web_app.settings["base_url"], "aurora-lab"))
+    server.web_app.add_handlers(".*$", [(f"{root}/class", ClassHandler), (f"{root}/start", StartHandler)])
     threading.Thread(target=get_reporter().run, daemon=True).start()

@@ -7,33 +7,34 @@ token alone. Everything outside `learner/` is for the hub's administrators.
 from __future__ import annotations
 
 import asyncio
-import json
 import os
-import signal
-import sys
+import re
 import tempfile
+import time
+from contextlib import suppress
 from dataclasses import asdict
 from functools import lru_cache, partial
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
-from urllib.parse import urlparse
 
 from jupyterhub.services.auth import (  # type: ignore[import-untyped]
     HubOAuth,
     HubOAuthCallbackHandler,
     HubOAuthenticated,
 )
-from tornado.web import Application, HTTPError, RequestHandler
+from tornado.web import Application, HTTPError, RequestHandler, StaticFileHandler
 
-from aurora_lab.common.atomic_write import write_atomically
+from aurora_lab import console
 from aurora_lab.common.json_text import parse_json_object
-from aurora_lab.common.learner_folders import WORKSPACE_FOLDER_NAME
 from aurora_lab.course.checkpoints.replay import Replay, Stop, plan_replay
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats.editions import list_editions
-from aurora_lab.course.formats.notebooks import MAX_NOTEBOOK_BYTES
-from aurora_lab.course.places import CourseError, find_places, read_catalog
+from aurora_lab.course.learning_paths import LEARNING_PATHS
+from aurora_lab.course.places import Catalog, CatalogEntry, CourseError, find_places, read_catalog
+from aurora_lab.workshop import hub_api
 from aurora_lab.workshop.attendance import write_attendance
+from aurora_lab.workshop.counts import count_core
 from aurora_lab.workshop.files import write_notebooks_zip, write_records_tar
 from aurora_lab.workshop.progress import (
     NoClassError,
@@ -41,10 +42,17 @@ from aurora_lab.workshop.progress import (
     select_lesson,
     teacher_view_json,
 )
-from aurora_lab.workshop.store import WHOLE_CLASS, ClassStore
+from aurora_lab.workshop.store import WHOLE_CLASS, ClassStore, describe_write_error, read_cookie_secret
 
 TEMPLATES = Path(__file__).with_name("templates")
 PAGES = {"": "class_page.html", "room": "room_page.html"}
+STATIC_FOLDERS = {
+    "static": Path(__file__).with_name("static"),
+    "console": Path(console.__file__).with_name("static"),
+}
+"""They need no sign-in, because the sign-in page uses them."""
+ACCOUNTS_SECONDS = 5
+"""How often the accounts are read while a dashboard is open."""
 MAX_JSON_BYTES = 10_000
 ONLY_TEACHER = "This is only for the teacher. Sign in as teacher, or use the teacher's token."
 NOT_HANDED_OUT = (
@@ -53,26 +61,51 @@ NOT_HANDED_OUT = (
 )
 
 
+class Accounts:
+    """Keeps the store's view of the hub's accounts current."""
+
+    def __init__(self, store: ClassStore) -> None:
+        self.problem = ""
+        self._store = store
+        self._started_at = 0.0
+        self._task: asyncio.Task[None] | None = None
+
+    def refresh_in_background(self) -> None:
+        if time.time() - self._started_at > ACCOUNTS_SECONDS and (self._task is None or self._task.done()):
+            self._task = asyncio.create_task(self.refresh())
+
+    async def refresh(self) -> None:
+        self._started_at = time.time()
+        try:
+            self._store.update_accounts(await hub_api.list_accounts())
+            self.problem = ""
+        except CourseError as error:
+            self.problem = f"The list of accounts may be out of date. {error}"
+
+
 class BaseHandler(RequestHandler):
     """Responds to an error with `{"error": message}`."""
 
     def initialize(self) -> None:
         self.store: ClassStore = self.settings["store"]
-        self.catalog = self.settings["catalog"]
+        self.accounts: Accounts = self.settings["accounts"]
+        self.catalog = self.store.catalog
 
     def set_default_headers(self) -> None:
         self.set_header("Content-Type", "application/json")
         self.set_header("X-Content-Type-Options", "nosniff")
         # Learners' servers have the same origin, so their pages must not get a handle on these.
-        self.set_header("Content-Security-Policy", "frame-ancestors 'none'")
+        self.set_header("Content-Security-Policy", "frame-ancestors 'none'; script-src 'self'")
         self.set_header("Cross-Origin-Opener-Policy", "same-origin")
 
     def log_exception(self, kind: Any, error: Any, traceback: Any) -> None:
-        if not isinstance(error, CourseError | NoClassError):
+        if not isinstance(error, CourseError | NoClassError | OSError):
             super().log_exception(kind, error, traceback)
 
     def write_error(self, status_code: int, **details: Any) -> None:
         error = details["exc_info"][1]
+        if isinstance(error, OSError):
+            error = HTTPError(status_code := 507, describe_write_error(error))
         self.set_status(400 if isinstance(error, CourseError | NoClassError) else status_code)
         self.finish({"error": getattr(error, "log_message", None) or str(error)})
 
@@ -87,9 +120,16 @@ class LearnerHandler(BaseHandler):
         token = self.request.headers.get("Authorization", "").removeprefix("token ")
         user = token and await HubOAuth.instance().user_for_token(token, sync=False)
         # A visitor's token also reaches a server, but lacks this scope.
-        if not user or user.get("admin") or f"users:activity!user={user['name']}" not in user["scopes"]:
+        if not user or f"users:activity!user={user['name']}" not in user["scopes"]:
             raise HTTPError(403, "Only a learner's own server may do this.")
         self.name: str = user["name"]
+        if user.get("admin") and self.request.method != "GET":
+            await self.finish({})  # A teacher's own JupyterLab isn't part of the class.
+
+
+class PositionHandler(LearnerHandler):
+    def get(self) -> None:
+        self.write({"lesson": self.store.find_position(self.name)})
 
 
 class ReportHandler(LearnerHandler):
@@ -149,9 +189,8 @@ class TeacherHandler(HubOAuthenticated, BaseHandler):  # type: ignore[misc]
 class PageHandler(TeacherHandler):
     def get(self, page: str) -> None:
         # The hub accepts a script's request only with the XSRF token of its page.
-        token = json.dumps(self.xsrf_token.decode())
         self.set_header("Content-Type", "text/html; charset=utf-8")
-        self.write((TEMPLATES / PAGES[page]).read_text(encoding="utf-8").replace('"TOKEN"', token))
+        self.render(PAGES[page], token=self.xsrf_token)
 
 
 class SetupHandler(TeacherHandler):
@@ -162,31 +201,44 @@ class SetupHandler(TeacherHandler):
                 "title": entry.title,
                 "exercises": entry.exercises,
                 "titles": entry.titles,
-                "notebook": entry.path.name,
+                "core": count_core(entry),
+                "next": _find_next_lesson(entry, self.catalog),
             }
             for entry in self.catalog
         ]
         self.write({"password": os.environ.get("CLASS_PASSWORD"), "lessons": lessons})
 
 
+def _find_next_lesson(entry: CatalogEntry, catalog: Catalog) -> str:
+    """Stay on the shortest learning path that goes on after this lesson."""
+    paths = sorted((path.select(catalog) for path in LEARNING_PATHS.values()), key=len)
+    steps = (after for path in paths for before, after in pairwise(path) if before == entry)
+    return next(steps, entry).number
+
+
 class ProgressHandler(TeacherHandler):
     def get(self) -> None:
-        lesson = self.get_query_argument("lesson", "") or self.store.current_lesson(self.catalog)
+        lesson = self.get_query_argument("lesson", "") or self.store.current_lesson()
         entry = select_lesson(lesson, [], self.catalog)
         learners = self.store.read_class(entry)
         if self.get_query_argument("view", "") == "room":
             self.write(projector_view_json(learners, entry))
-        else:
-            self.write(teacher_view_json(learners, entry, self.store.describe_learner))
+            return
+        self.accounts.refresh_in_background()
+        move = self.store.find_class_move()
+        problem = self.store.problem or self.accounts.problem
+        self.write(
+            teacher_view_json(learners, entry, self.store.describe_learner, move=move, problem=problem)
+        )
 
 
 class NotebookHandler(TeacherHandler):
     """Serves a learner's notebook unparsed. The page picks the answer and the card from it."""
 
-    def get(self, name: str, file: str) -> None:
-        path = self.store.find_file(self.read_name(name), f"{WORKSPACE_FOLDER_NAME}/{file}")
+    def get(self, name: str, lesson: str) -> None:
+        path = self.store.find_notebook(self.read_name(name), lesson)
         if not path.is_file():
-            raise HTTPError(404, "They haven't saved any work in this lesson.")
+            raise HTTPError(404, "The hub has no notebook of theirs for this lesson.")
         self.write(path.read_bytes())
 
 
@@ -197,62 +249,83 @@ class DownloadHandler(TeacherHandler):
             "notebooks.zip": write_notebooks_zip,
             "records.tar": write_records_tar,
         }[file]
+        await self.accounts.refresh()
+        homes = self.store.homes(with_deleted=file == "notebooks.zip")
         with tempfile.TemporaryDirectory() as folder:
-            await asyncio.to_thread(write, Path(folder, file), self.store.homes())
+            await asyncio.to_thread(write, Path(folder, file), homes)
             self.set_header("Content-Type", "application/octet-stream")
             self.set_header("Content-Disposition", f"attachment; filename={file}")
             self.write(Path(folder, file).read_bytes())
 
 
 class ActionHandler(TeacherHandler):
-    def post(self, action: str) -> None:
+    async def post(self, action: str) -> None:
         body = self.read_body()
-        name = WHOLE_CLASS if action == "move" and "name" not in body else self.read_name(body.get("name"))
+        name = (
+            WHOLE_CLASS
+            if action in ("move", "withdraw") and "name" not in body
+            else self.read_name(body.get("name"))
+        )
         if action == "code":
             self.write({"code": self.store.create_sign_in_code(name)})
         elif action == "helped":
             self.store.set_help(name, "")
+        elif action == "withdraw":
+            self.store.withdraw_move(name)
+        elif action == "restart":
+            await hub_api.restart_server(name)
         elif any(body.get("goal") in (entry.number, *entry.exercises) for entry in self.catalog):
             self.store.move(name, body["goal"])
         else:
             raise HTTPError(400, f"There is no lesson or exercise {body.get('goal')}.")
 
 
+class StaticHandler(StaticFileHandler):
+    def set_extra_headers(self, _path: str) -> None:
+        self.set_header("Cache-Control", "no-cache")  # An update must reach a browser that has been here.
+
+
+async def start(folder: Path, prefix: str) -> Application:
+    application = await asyncio.to_thread(create_application, folder, prefix)
+    await application.settings["accounts"].refresh()
+    return application
+
+
 def create_application(folder: Path, prefix: str) -> Application:
-    store = ClassStore(folder)
-    store.import_homes(folder / "learners")
-    # With the same secret, the teacher's open pages carry on after a restart.
-    if not (secret := folder / "class-cookie-secret").exists():
-        write_atomically(secret, os.urandom(32), mode=0o600)
-    routes = {
+    store = ClassStore(folder, read_catalog(find_places().lessons))
+    with suppress(OSError):  # With a full disk, the next start tries again.
+        store.import_homes(folder / "learners")
+    teachers_routes = {
         "(|room)": PageHandler,
         "setup": SetupHandler,
         "now": ProgressHandler,
-        "notebook/([^/]+)/([^/]+)": NotebookHandler,
+        r"notebook/([^/]+)/(\d\d)[^/]*": NotebookHandler,
         r"(attendance\.csv|notebooks\.zip|records\.tar)": DownloadHandler,
-        "(move|code|helped)": ActionHandler,
-        "learner/report/(.*)": ReportHandler,
-        r"learner/replay/(\d\d\.\d+)": ReplayHandler,
+        "(move|withdraw|code|helped|restart)": ActionHandler,
         "oauth_callback": HubOAuthCallbackHandler,
     }
+    learners_routes = {
+        "report/(.*)": ReportHandler,
+        r"replay/(\d\d\.\d+)": ReplayHandler,
+        "position": PositionHandler,
+    }
+    # Learners' servers call the service's own port, at an address that is configured without the hub's `base_url`.
+    escaped = re.escape(prefix)
     return Application(
-        [(prefix + route, handler) for route, handler in routes.items()],
-        cookie_secret=secret.read_bytes(),
+        [
+            *((escaped + route, handler) for route, handler in teachers_routes.items()),
+            *(
+                (f"(?:{escaped}|/services/class/)learner/{route}", handler)
+                for route, handler in learners_routes.items()
+            ),
+            *(
+                (f"{escaped}{name}/(.*)", StaticHandler, {"path": path})
+                for name, path in STATIC_FOLDERS.items()
+            ),
+        ],
+        cookie_secret=read_cookie_secret(folder),
         log_function=lambda _handler: None,  # Every learner calls every few seconds.
+        template_path=TEMPLATES,
         store=store,
-        catalog=read_catalog(find_places().lessons),
+        accounts=Accounts(store),
     )
-
-
-async def serve(folder: str, address: str) -> None:
-    """Listen on `address`, or on all if it is empty."""
-    application = create_application(Path(folder), os.environ["JUPYTERHUB_SERVICE_PREFIX"])
-    port = urlparse(os.environ["JUPYTERHUB_SERVICE_URL"]).port or 80
-    application.listen(port, address, max_body_size=MAX_NOTEBOOK_BYTES, backlog=1024)
-    await asyncio.Event().wait()
-
-
-if __name__ == "__main__":
-    # The hub stops its services with SIGINT. There is nothing to save, and Python would print a traceback.
-    signal.signal(signal.SIGINT, signal.SIG_DFL)
-    asyncio.run(serve(*sys.argv[1:]))

@@ -42,7 +42,7 @@ ENGINE = "aurora-postgresql"
     prediction=Prediction(
         "abc",
         "b",
-        "The requests go to 127.0.0.1, which is this computer. You don't need an AWS account.",
+        "The requests go to 127.0.0.1, the computer that runs this notebook. You don't need an AWS account.",
         tempting="**a**. boto3 is AWS's library, so people expect it to call AWS.",
         ask="How would you find out where a script at work sends its requests?",
         question="In one of this lab's notebooks, you ask Amazon RDS which versions of Aurora PostgreSQL it offers. "

@@ -63,6 +63,7 @@ USER root
 RUN uv pip install --no-cache --compile-bytecode --python /opt/aurora-lab/bin/python \
     jupyterhub-kubespawner==7.0.0 jupyterhub-idle-culler==1.4.0 pycurl \
     oauthenticator jupyterhub-ldapauthenticator jupyterhub-ltiauthenticator
+RUN python -m aurora_lab.workshop.proxy
 COPY solutions /opt/solutions
 RUN chmod -R a+rX /opt/solutions \
     && ln -s /opt/solutions "$(python -c 'from aurora_lab.course.places import find_places; print(find_places().solutions)')"

@@ -1,5 +1,6 @@
 # A workshop on Kubernetes, with version 4.4.0 of the Helm chart of Zero to JupyterHub. Fill in what is marked DECIDE.
 # docs/instructors/hosting.md has the commands that build the two images, start the workshop and end it.
+# Git tracks this file, so passwords and other secrets go into secrets.yaml beside it.
 
 hub:
   image:
@@ -9,10 +10,6 @@ hub:
   config:
     JupyterHub:
       authenticator_class: shared-password
-    SharedPasswordAuthenticator:
-      # DECIDE: what learners type, 8 characters at least, and what the user `teacher` types, 32 at least.
-      user_password: ""
-      admin_password: ""
     Authenticator:
       # With a school's own authenticator, replace both: they would admit everyone who has an account there.
       allow_all: true
@@ -30,7 +27,7 @@ hub:
   concurrentSpawnLimit: 0
   db:
     pvc:
-      # DECIDE, before the first installation: it also holds a copy of the learners' notebooks, up to 50 MB for each.
+      # DECIDE, before the first installation: it also holds a copy of the learners' notebooks, usually under 10 MB for each.
       storage: 1Gi
       annotations:
         # The learners' volumes outlast `helm uninstall`, so the record of which names are taken must, too.

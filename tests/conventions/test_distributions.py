@@ -33,6 +33,7 @@ GUARDED_IMPORTS = {
     # `lab` comes from `lab_without_course.py` instead.
     ("aurora_lab/__init__.py", "aurora_lab/course/lab.py"),
     # For `reset LESSON`, which is refused: see `_format_error` in `cli/main.py`.
+    ("aurora_lab/cli/learning/reset.py", "aurora_lab/course/lesson_notebooks.py"),
     ("aurora_lab/cli/learning/reset.py", "aurora_lab/course/overview/__init__.py"),
     ("aurora_lab/cli/learning/reset.py", "aurora_lab/course/overview/home_page.py"),
 }

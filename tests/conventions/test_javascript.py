@@ -11,8 +11,8 @@ from support import ROOT
 from support.commands import run_command
 
 TOOLS = ".ci/javascript"
-PAGES_WITH_INLINE_SCRIPTS = {"class_page.html", "room_page.html", "slides.html"}
-"""They are older than the checks."""
+PAGES_WITH_INLINE_SCRIPTS = {"slides.html"}
+"""It is older than the checks."""
 CORRECT = """/** @param {import("@jupyterlab/application").JupyterFrontEnd} app */
 export function isLab(app) {
   return app.name === "JupyterLab";

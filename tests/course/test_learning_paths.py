@@ -10,13 +10,14 @@ import pytest
 from aurora_lab.common.home import Home
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.learning_paths import LEARNING_PATHS, LearningPath
+from aurora_lab.course.lesson_notebooks import read_learner_catalog
 from aurora_lab.course.overview.home_page import render_home_page
 from aurora_lab.course.overview.progress_cards import (
     describe_next_step,
     format_lesson_progress,
     progress_card,
 )
-from aurora_lab.course.places import find_places, read_catalog, read_learner_catalog
+from aurora_lab.course.places import find_places, read_catalog
 from aurora_lab.course.records.progress import ProgressLog, next_exercise
 from aurora_lab.jupyter.course_server import find_next_exercises
 from support.releases.notebooks import copy_released

@@ -98,3 +98,18 @@ def test_scratch_cell_below_a_pass_is_no_part_of_that_answer_and_has_its_own_err
     first = grading.report["results"][0]
     assert first["answer"] == "answer_1 = 1"
     assert first["cells"] == ["the cell that begins with `1 / 0`: ZeroDivisionError: division by zero"]
+
+
+def test_cell_right_above_the_answer_that_kills_the_kernel_costs_nothing(grading):
+    edited = solve()
+    edited.add(edited.index("answer-93-3"), "die()")
+    assert grade(grading, edited)[0] == [2, 2, 2]
+    assert notes(grading)[2].startswith("This answer failed after your cell that begins with `die()`,")
+
+
+def test_answer_that_was_not_tried_for_lack_of_runs_says_so(grading, monkeypatch):
+    monkeypatch.setattr("aurora_lab.grader.runs.MAX_PROPER_START_RUNS", 0)
+    edited = solve(answer_93_3=NEEDS_GIVEN)
+    edited.add(edited.index("heading-3") + 1, DAMAGE)
+    assert grade(grading, edited)[0] == [2, 2, 0]
+    assert "didn't try it without that cell" in notes(grading)[2]

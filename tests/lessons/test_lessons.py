@@ -128,7 +128,7 @@ def test_solutions_pass_on_container_runtime(lesson: str, container_skip_reason:
 @pytest.mark.slow
 def test_grading_timeout_leaves_no_process(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
-    with pytest.raises(GradeError, match=r"(?s)not done after.*session starts"):
+    with pytest.raises(GradeError, match=r"(?s)not done after.*Output so far.*collected"):
         grade_lesson("05", prove=True, timeout_seconds=20.0)
     # The kernel ends by itself when it finds its parent gone.
     eventually(lambda: not _running(str(tmp_path)), "no process of the grading runs", seconds=120)

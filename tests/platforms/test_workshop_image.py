@@ -11,6 +11,7 @@ import pytest
 from support import ROOT
 from support.commands import run_command
 from support.course.lesson_sources import GRADING_TEST_TIMEOUT_SECONDS
+from support.course.planted_secrets import MARKER, copy_with_secrets
 from support.live.debian_image import ensure_base_image
 
 IMAGE = "aurora-lab/workshop-of-tests"
@@ -33,7 +34,7 @@ pytestmark = [pytest.mark.containers, pytest.mark.timeout(GRADING_TEST_TIMEOUT_S
 
 
 @pytest.fixture(scope="module", autouse=True)
-def image(container_skip_reason: str | None) -> Iterator[None]:
+def image(container_skip_reason: str | None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
     if container_skip_reason:
         pytest.skip(f"containers cannot run here: {container_skip_reason}")
     if shutil.which("dpkg-query") is None:
@@ -46,7 +47,8 @@ def image(container_skip_reason: str | None) -> Iterator[None]:
         "--file",
         "docker/workshop/Dockerfile",
     ]
-    built = run_command(["docker", "build", *options, "."], cwd=ROOT, timeout=2000)
+    clone = copy_with_secrets(tmp_path_factory.mktemp("clone"))
+    built = run_command(["docker", "build", *options, "."], cwd=clone, timeout=2000)
     assert built.returncode == 0, (built.stdout + built.stderr)[-5000:]
     yield
     run_command(["docker", "rmi", "--no-prune", IMAGE])
@@ -69,6 +71,14 @@ def test_image_already_contains_postgresql_mysql_and_postgis() -> None:
         "MySQL",
         "PostGIS",
     }
+
+
+def test_no_layer_has_a_teachers_secret() -> None:
+    """`docker save` writes each layer uncompressed, including the files that a later one deletes."""
+    pattern = f"{MARKER.decode()}\\|Keeps a lesson's cells away"
+    search = 'docker save "$1" | LC_ALL=C grep --text --only-matching "$2" | sort --unique'
+    found = run_command(["sh", "-c", search, "sh", IMAGE, pattern], timeout=None).stdout
+    assert found == "Keeps a lesson's cells away\n"
 
 
 def test_postgis_works_offline_on_postgresql_17_and_18() -> None:

@@ -24,7 +24,7 @@ LESSONS = [
 ]
 HANDLED = Outcome("old password", "loyalty", 1.0, 1.0, True, ["loyalty", "password"])
 SHIFT = ShiftRecord(7, 45, "2027-01-02", 2, [HANDLED, replace(HANDLED, fixed=False)])
-SIGNED_IN = ["", "0", "", "no", "", "", ""]
+SIGNED_IN = ["", "0", "", "no", "", "", "", "", ""]
 
 
 @pytest.fixture
@@ -46,19 +46,19 @@ def test_each_started_lesson_has_its_exercises_and_local_times(home):
     ProgressLog(home).path.write_text(f"01.1 passed {late}\n01.2 passed {early}\n02.1 passed yesterday\n")
     LessonRecord(home, "03").record_failure("03.1", "a-mistake")
     assert write_rows(home) == [
-        ["01 First", "2", "3", "yes", "01.1 01.2", "2027-01-12 09:05", "2027-01-12 14:05"],
-        ["02 Second", "1", "2", "no", "02.1", "", ""],
-        ["03 Third", "0", "1", "no", "", "", ""],
+        ["01 First", "2", "2", "yes", "01.1 01.2", "2027-01-12 09:05", "2027-01-12 14:05", "0", ""],
+        ["02 Second", "1", "2", "no", "02.1", "", "", "0", ""],
+        ["03 Third", "0", "1", "no", "", "", "", "0", ""],
     ]
 
 
 @pytest.mark.parametrize(
     ("shift", "row"),
     [
-        (SHIFT, ["A night on call", "1", "2", "yes", "", "", ""]),
+        (SHIFT, ["A night on call", "1", "2", "yes", *[""] * 5]),
         (
             replace(SHIFT, planned=3, again=["old password"]),
-            ["A night on call (retry of missed incidents)", "1", "3", "no", "", "", ""],
+            ["A night on call (retry of missed incidents)", "1", "3", "no", *[""] * 5],
         ),
         (replace(SHIFT, outcomes=[]), SIGNED_IN),
     ],

@@ -5,17 +5,22 @@ from __future__ import annotations
 import asyncio
 import atexit
 import os
+import re
 import shutil
+import sys
 import time
 from datetime import UTC, datetime
 from types import SimpleNamespace
 
 import pytest
-from tornado.web import HTTPError
+from tornado.web import HTTPError, create_signed_value
 from traitlets.config.loader import PyFileConfigLoader
 from traitlets.utils.importstring import import_item
 
+from support import ROOT
+from support.commands import run_command
 from support.course.jupyterhub import WORKSHOP
+from support.environment import environment_without
 
 
 class Browser:
@@ -23,25 +28,35 @@ class Browser:
 
     def __init__(self, hub):
         self.hub = hub
-        self.settings = {"login_url": "/hub/login"}
+        self.settings = {"login_url": "/hub/login", "cookie_secret": os.urandom(32)}
+        self.request = SimpleNamespace(headers={}, protocol="http")
         self.cookies = {}
+        self.cookie_options = {}
         self.find_user = hub.users.get
+        self.get_cookie = self.cookies.get
 
-    def get_signed_cookie(self, name, max_age_days):
-        return self.cookies.get(name) if max_age_days > 100 else None
-
-    def set_signed_cookie(self, name, value, _days, **options):
-        assert options == {"path": "/hub/login", "httponly": True}
+    def set_cookie(self, name, value, **options):
         self.cookies[name] = value
+        self.cookie_options = options
 
     def get_argument(self, _name, _default):
         return self.typed_name
 
     async def submit(self, name, password=None):
+        from aurora_lab.workshop.authenticator import (  # slow to import
+            WRONG_PASSWORD,
+            WRONG_TEACHERS_PASSWORD,
+        )
+
         self.typed_name = name
         form = {"username": name, "password": password or (self.hub.folder / "password").read_text()}
-        user = await self.hub.authenticator.get_authenticated_user(self, form)
-        return user and (user["name"], user["admin"])
+        try:
+            user = await self.hub.authenticator.get_authenticated_user(self, form)
+        except HTTPError as error:
+            if error.log_message in (WRONG_PASSWORD, WRONG_TEACHERS_PASSWORD):
+                return None
+            raise
+        return user["name"], user["admin"]
 
     def sign_in(self, name, password=None):
         return asyncio.run(self.submit(name, password))
@@ -65,14 +80,16 @@ def hub(tmp_path, load_config):
 def create_code(hub, name):
     from aurora_lab.workshop.store import ClassStore
 
-    return ClassStore(hub.folder).create_sign_in_code(name)
+    return ClassStore(hub.folder, []).create_sign_in_code(name)
 
 
 def test_configuration_admits_learners_and_the_teacher_with_their_own_passwords(hub):
     teachers = (hub.folder / "teacher-password").read_text()
     assert Browser(hub).sign_in("Anna") == ("anna", False)
     assert Browser(hub).sign_in("teacher", teachers) == ("teacher", True)
-    for name, password in (("teacher", None), ("ben", "wrong"), ("ben", "pässwört"), ("ben", teachers)):
+    for name in ("teacher", "Teacher", "TEACHER"):
+        assert (Browser(hub).sign_in(name), Browser(hub).sign_in(name, teachers)) == (None, ("teacher", True))
+    for name, password in (("ben", "wrong"), ("ben", "pässwört"), ("ben", teachers)):
         assert Browser(hub).sign_in(name, password) is None
     assert Browser(hub).sign_in("ben") == ("ben", False), "a failed sign-in takes no name"
 
@@ -146,6 +163,72 @@ def test_schools_authenticator_inherits_no_password_teacher_or_open_door(tmp_pat
 def test_service_has_no_timeout_on_the_helm_charts_jupyterhub_which_refuses_it(load_config, monkeypatch):
     from jupyterhub.services.service import Service
 
-    assert load_config().JupyterHub.services[0]["timeout"] == 300
+    assert load_config().JupyterHub.services[0].get("timeout") == (
+        300 if "timeout" in Service.class_traits() else None
+    )
     monkeypatch.setattr(Service, "class_traits", dict)
     assert "timeout" not in load_config().JupyterHub.services[0]
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_password_with_an_accent_works_however_it_is_saved_and_typed(tmp_path, request, encoding):
+    (tmp_path / "password").write_text("Frühling2027\r\n", encoding=encoding)
+    hub = request.getfixturevalue("hub")
+    assert Browser(hub).sign_in("ann", "Frühling2027") == ("ann", False)
+    assert Browser(hub).sign_in("bo", "Fru\u0308hling2027") == ("bo", False)
+    assert Browser(hub).sign_in("cy", "Fruhling2027") is None
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("headers", "is_secure"), [({}, False), ({"X-Forwarded-Proto": "https,http"}, True)])
+def test_cookie_is_secure_behind_https_and_reaches_only_the_form(hub, headers, is_secure):
+    browser = Browser(hub)
+    browser.request.headers = headers
+    browser.sign_in("ann")
+    expected = {"expires_days": 365, "path": "/hub/login", "httponly": True, "secure": is_secure}
+    assert browser.cookie_options == expected
+
+
+@pytest.mark.extended
+def test_browser_keeps_its_name_from_beaa3c71_and_after_a_new_cookie_secret(hub):
+    browser = Browser(hub)
+    browser.sign_in("ann")
+    (cookie,) = browser.cookies
+    browser.cookies[cookie] = create_signed_value(browser.settings["cookie_secret"], cookie, "1")
+    assert browser.sign_in("ann") == ("ann", False)
+    browser.settings["cookie_secret"] = os.urandom(32)
+    assert browser.sign_in("ann") == ("ann", False)
+
+
+@pytest.mark.extended
+@pytest.mark.usefixtures("hub")
+def test_account_cannot_be_renamed():
+    from jupyterhub import orm
+
+    user = orm.User(name="ann")
+    with pytest.raises(HTTPError, match="can't be renamed"):
+        user.name = "anne"
+    assert user.name == "ann"
+
+
+@pytest.mark.extended
+def test_class_service_keeps_its_port_for_servers_that_outlive_the_hub(load_config):
+    assert load_config().JupyterHub.services[0]["url"] == load_config().JupyterHub.services[0]["url"]
+
+
+@pytest.mark.slow
+def test_signing_in_works_on_the_helm_charts_jupyterhub(tmp_path):
+    (version,) = set(
+        re.findall(r"JUPYTERHUB=([\d.]+)", (ROOT / "docs/instructors/hosting.md").read_text("utf-8"))
+    )
+    uv = os.environ.get("UV") or shutil.which("uv") or pytest.skip("uv is not installed")
+    install = ["pip", "install", "--no-config", "--no-deps", "--target", tmp_path, f"jupyterhub=={version}"]
+    run_command([uv, *install], check=True, timeout=200)
+    environment = environment_without("PYTEST_") | {"PYTHONPATH": str(tmp_path)}
+    program = "import jupyterhub; print(jupyterhub.__version__)"
+    assert run_command([sys.executable, "-c", program], env=environment).stdout.strip() == version
+    result = run_command(
+        [sys.executable, "-m", "pytest", "--ci", __file__], env=environment, cwd=ROOT, timeout=200
+    )
+    assert result.returncode == 0, result.stdout

@@ -1,6 +1,6 @@
 """Tests a running hub whose learners have containers, with Docker or on Kubernetes.
 
-`test_workshop_in_browser.py` describes the variables that name the hub. Run that test first, because it needs a hub
+`test_in_browser.py` describes the variables that name the hub. Run that test first, because it needs a hub
 without other learners.
 """
 

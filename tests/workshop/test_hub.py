@@ -35,11 +35,7 @@ from support.waiting import eventually
 pytestmark = marks.isolated_cli
 
 WORKSHOP = ROOT / "docker" / "workshop"
-MISSING = [
-    name
-    for name in ("jupyterhub", "configurable_http_proxy", "dockerspawner")
-    if not importlib.util.find_spec(name)
-]
+MISSING = [name for name in ("jupyterhub", "dockerspawner") if not importlib.util.find_spec(name)]
 
 CREATE_CLUSTER_CELL = """
 import boto3, os
@@ -245,7 +241,7 @@ def test_helm_values_start_the_class_service_and_open_only_its_port(monkeypatch:
     exec(hub["extraConfig"]["class"], {"c": config, "os": os})  # as the chart does
     assert config.JupyterHub.authenticator_class.endswith(".ClassAuthenticator")
     assert config.Authenticator.allow_all
-    assert "first and last name" in config.JupyterHub.template_vars["announcement_login"]
+    assert config.JupyterHub.template_vars["has_class_password"]
     assert [service.get("url") for service in config.JupyterHub.services] == ["http://[fd00::7]:10101", None]
     assert learner["extraEnv"] == {"AURORA_LAB_CLASS_URL": "http://hub:10101/services/class/"}
     assert [port["targetPort"] for port in hub["service"]["extraPorts"]] == [10101]

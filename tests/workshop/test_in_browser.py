@@ -1,12 +1,13 @@
 """Plays a workshop in Chromium: a teacher and three learners.
 
-By default, the test starts a hub on this machine, whose learners have no solutions, as with Docker and on Kubernetes.
+By default, the test starts a hub on this machine, under a path prefix, and kills it halfway. Its learners have no
+solutions, as with Docker and on Kubernetes.
 To play against a hub that nobody has signed in to yet, set:
 
     WORKSHOP_TEST_URL               its address
     WORKSHOP_TEST_PASSWORD          the class's password
     WORKSHOP_TEST_TEACHER_PASSWORD  the teacher's
-    WORKSHOP_TEST_RESTART           a shell command that restarts it
+    WORKSHOP_TEST_RESTART           a shell command that kills it, and starts it again
 """
 
 from __future__ import annotations
@@ -20,15 +21,16 @@ import sys
 import urllib.request
 from contextlib import ExitStack, suppress
 from types import SimpleNamespace
-from urllib.parse import urlsplit
 from zipfile import ZipFile
 
 import pytest
 from playwright.sync_api import expect, sync_playwright
 
 from support import ROOT
+from support.console.accessibility import find_violations
 from support.course.browser import (
     CHROMIUM_ARGUMENTS,
+    RELOAD_IF_A_SCRIPT_IS_DROPPED,
     expect_output,
     find_code_cell,
     require_chromium,
@@ -40,11 +42,8 @@ from support.waiting import eventually
 
 TIMEOUT_SECONDS = 300
 NOTEBOOK = "00_start_here.ipynb"
+ANNA = "anna@example.org"
 RIGHT_ANSWER = 'version = response["DBEngineVersions"][0]["EngineVersion"]'
-RELOAD_IF_A_SCRIPT_IS_DROPPED = """
-addEventListener("error", ({ target }) => target instanceof HTMLScriptElement && location.reload(), true)
-"""
-"""Chromium drops requests when a network interface is added or removed, which containers do."""
 
 
 @pytest.fixture
@@ -66,11 +65,13 @@ def hub():
             f"load_subconfig({str(WORKSHOP / 'jupyterhub_config.py')!r})\n"
             f"c.SimpleLocalProcessSpawner.environment['AURORA_LAB_COURSE'] = {str(course)!r}\n"
         )
-        url = running.enter_context(run_hub(folder, config)).url
+        first = running.enter_context(run_hub(folder, config, prefix="/school"))
+        url = first.url
 
         def restart():
-            running.close()
-            running.enter_context(run_hub(folder, config, urlsplit(url).port))
+            first.process.kill()
+            first.process.wait()
+            running.enter_context(run_hub(folder, config, first.ports, prefix="/school"))
 
         password, teachers = ((folder / name).read_text() for name in ("password", "teacher-password"))
         yield SimpleNamespace(url=url, password=password, teacher_password=teachers, restart=restart)
@@ -157,24 +158,57 @@ def help_stuck_learner(teacher, ben):
     visit.get_by_role("button", name="Authorize").click()
     expect(notice(visit)).to_contain_text("This is the JupyterLab of ben")
     expect(notice(ben)).to_contain_text("Your teacher has your JupyterLab open")
-    type_into(ben, 'engine = "aurora-postgres"', "engine = 'unsaved by Ben'")
+    expect(find_code_cell(visit, "newest")).to_be_in_viewport()
+    type_into(ben, 'engine = "aurora-postgres"', "engine = 'typed by Ben'")
     type_into(visit, "newest", RIGHT_ANSWER)
     visit.keyboard.press("Control+S")
-    run_cell(ben, find_code_cell(ben, RIGHT_ANSWER))
-    expect(find_row(teacher, "Ben")).to_contain_text("✓")
-    expect(find_code_cell(visit, "unsaved by Ben")).to_be_attached()
+    expect(visit.locator(".lm-TabBar-tab.jp-mod-dirty")).to_have_count(0)
+    click(ben, "Show their copy")
+    expect(find_code_cell(ben, RIGHT_ANSWER)).to_be_attached()
+    ben.locator(".lm-TabBar-tab", has_text=".teacher").locator(".lm-TabBar-tabCloseIcon").click()
+    run_cell(ben, find_code_cell(ben, "newest"), RIGHT_ANSWER)
+    expect(teacher.locator("#answer")).to_have_text(RIGHT_ANSWER)
+    expect(teacher.locator("#card .passed")).to_contain_text("00.1")
+    expect(find_code_cell(ben, "typed by Ben")).to_be_attached()
     assert [page.locator(".jp-Dialog").count() for page in (ben, visit)] == [0, 0]
     visit.close()
     click(teacher, "Mark as helped")
     expect(notice(ben)).not_to_contain_text("asked for help")
+    click(teacher, "Close")
+
+
+def move_notebook_into_folder(page):
+    page.evaluate(
+        """async (name) => {
+            const config = JSON.parse(document.getElementById("jupyter-config-data").textContent);
+            const send = (method, path, body) => fetch(`${config.baseUrl}api/contents/${path}`, {
+                method, body: JSON.stringify(body), headers: {Authorization: `token ${config.token}`},
+            });
+            await send("PUT", "done", {type: "directory"});
+            await send("PATCH", name, {path: "done/mine.ipynb"});
+        }""",
+        NOTEBOOK,
+    )
+
+
+def offer_move(teacher, goal):
+    teacher.locator("#goal-lesson").select_option(goal[:2])
+    teacher.locator("#goal-exercise").select_option(goal)
+    click(teacher, "Offer the move")
 
 
 def bring_latecomer_to_exercise(teacher, cy):
-    type_into(cy, "version = ...", "version = 'mine, unsaved'")
+    type_into(cy, "version = ...", "version = 'mine'")
+    cy.keyboard.press("Control+S")
+    expect(cy.locator(".lm-TabBar-tab.jp-mod-dirty")).to_have_count(0)
+    cy.locator(".lm-TabBar-tab", has_text=NOTEBOOK).locator(".lm-TabBar-tabCloseIcon").click()
+    move_notebook_into_folder(cy)
+    cy.goto(cy.url.partition("/lab")[0])
+    expect(cy.locator("#jp-main-dock-panel .lm-mod-current")).to_contain_text("mine.ipynb")
+    type_into(cy, "version = 'mine'", "version = 'mine, unsaved'")
     click(teacher, "Cy")
-    teacher.locator("#own-goal").select_option("00.4")
-    teacher.once("dialog", lambda dialog: dialog.accept())
-    click(teacher, "Move them")
+    click(teacher, "Move them …")
+    offer_move(teacher, "00.4")
     click(teacher, "Close")
     expect(notice(cy)).to_contain_text("go to exercise 00.4")
     expect(notice(cy)).to_be_in_viewport(ratio=1)
@@ -187,55 +221,28 @@ def bring_latecomer_to_exercise(teacher, cy):
     expect(find_row(teacher, "Cy")).to_contain_text("✓")
 
 
-@pytest.mark.browser
-@pytest.mark.extended
-@pytest.mark.timeout(3600)
-def test_workshop_from_sign_in_to_grades(hub, open_browser, tmp_path):
-    teacher = sign_in(open_browser(), "teacher", hub.teacher_password)
-    expect(teacher).to_have_url(re.compile("/services/class/"))
-    room = teacher.context.new_page()
-    room.goto(f"{hub.url}/services/class/room")
-    expect(room.locator("#join")).to_contain_text(f"Open {hub.url} Password {hub.password}")
-
-    anna, ben = (sign_in(open_browser(), name, hub.password) for name in ("Anna", "Ben"))
-    expect(find_row(teacher, "Anna")).to_be_visible()
-    cy = sign_in(open_browser(), "anna ", hub.password)
-    expect(cy.locator(".login_error")).to_contain_text("That name is taken")
-    bring_latecomer_to_exercise(teacher, sign_in(cy, "Cy", hub.password))
-    cy.close()
-    answer_first_exercise(anna, RIGHT_ANSWER)
-    expect(find_row(teacher, "Anna")).to_contain_text("✓")
+def move_class_after_a_wrong_move(teacher, room, anna):
+    click(teacher, "Move the class …")
+    expect(teacher.locator("#goal-lesson")).to_have_value("01")
+    click(teacher, "Offer the move")
+    expect(notice(anna)).to_contain_text("go to lesson 01")
+    click(teacher, "Withdraw the move")
     expect(notice(anna)).to_be_hidden()
-    help_stuck_learner(teacher, ben)
-    ben.close()
-
-    teacher.locator("#goal").select_option("03")
-    click(teacher, "Move the class")
+    click(teacher, "Move the class …")
+    offer_move(teacher, "03")
     for page in (teacher, room):
         expect(page.locator("#title")).to_contain_text("03 Cluster and endpoints")
     click(anna, "Go there")
     expect(notice(anna)).to_be_hidden()
     expect(anna.locator("#jp-main-dock-panel .lm-mod-current")).to_contain_text("03_")
-    expect(find_row(teacher, "Anna")).to_contain_text("moved to 03")
-    anna.close()
+    expect(find_row(teacher, ANNA)).to_contain_text("moved to 03")
 
-    hub.restart()
-    eventually(lambda: is_up(hub.url), "the hub is back", TIMEOUT_SECONDS)
-    teacher.locator("#lesson").fill("0")
-    expect(teacher.locator("#title")).to_contain_text("00 Start here")
-    expect(teacher.locator("#rows .right", has_text="✓")).to_have_count(3)
-    click(teacher, "Ben")
-    click(teacher, "Let them back in")
-    expect(teacher.locator("#result")).to_contain_text("code")
-    new_laptop = sign_in(open_browser(), "Ben", teacher.locator("#result").inner_text().split()[-1])
-    expect(notice(new_laptop)).to_contain_text("go to lesson 03")
-    new_laptop.close()
-    click(teacher, "Close")
 
+def assert_grades_equal_cards(teacher, tmp_path):
     attendance = download(teacher, "Download attendance", tmp_path / "attendance.csv")
     rows = csv.DictReader(attendance.read_text(encoding="utf-8-sig").splitlines())
     assert [(row["learner"], row["exercises"]) for row in rows] == [
-        ("Anna", "00.1"),
+        (ANNA, "00.1"),
         ("Ben", "00.1"),
         ("Cy", "00.4"),
     ]
@@ -259,4 +266,62 @@ def test_workshop_from_sign_in_to_grades(hub, open_browser, tmp_path):
     assert result.returncode == 0, result.stderr
     _, *grades = csv.reader((tmp_path / "out" / "grades.csv").read_text(encoding="utf-8-sig").splitlines())
     earned = [(name, exercise) for name, _, exercise, points, *_ in grades if float(points)]
-    assert earned == [("Anna", "00.1"), ("Ben", "00.1"), ("Cy", "00.4")]
+    assert sorted(earned) == [("Ben", "00.1"), ("Cy", "00.4"), (ANNA, "00.1")]
+
+
+@pytest.mark.browser
+@pytest.mark.extended
+@pytest.mark.timeout(3600)
+def test_workshop_from_sign_in_to_grades(hub, open_browser, tmp_path):
+    teacher = sign_in(open_browser(), "Teacher", hub.password)
+    expect(teacher.locator(".login_error")).to_contain_text("That name is the teacher's")
+    sign_in(teacher, "teacher", hub.teacher_password)
+    expect(teacher).to_have_url(re.compile("/services/class/"))
+    room = teacher.context.new_page()
+    room.goto(f"{hub.url}/services/class/room")
+    expect(room.locator("#join")).to_contain_text(f"Open {hub.url} Password {hub.password}")
+
+    anna, ben = (sign_in(open_browser(), name, hub.password) for name in (ANNA, "Ben"))
+    expect(find_row(teacher, ANNA)).to_be_visible()
+    cy = sign_in(open_browser(), f"{ANNA.upper()} ", hub.password)
+    expect(cy.locator(".login_error")).to_contain_text("That name is taken")
+    sign_in(cy, "Cy", "mistyped")
+    expect(cy.locator(".login_error")).to_contain_text("isn't the class's password")
+    expect(cy.get_by_label("Your name")).to_have_value("Cy")
+    assert find_violations(cy) == []
+    cy.set_viewport_size(anna.viewport_size)
+    bring_latecomer_to_exercise(teacher, sign_in(cy, "Cy", hub.password))
+    cy.close()
+    answer_first_exercise(anna, RIGHT_ANSWER)
+    expect(find_row(teacher, ANNA)).to_contain_text("✓")
+    expect(notice(anna)).to_be_hidden()
+    help_stuck_learner(teacher, ben)
+    ben.close()
+
+    # JupyterLab complains about the requests that fail while the proxy is replaced.
+    anna.add_locator_handler(
+        anna.locator(".jp-Dialog"), lambda dialog: dialog.get_by_role("button").last.click()
+    )
+    hub.restart()
+    eventually(lambda: is_up(hub.url), "the hub is back", TIMEOUT_SECONDS)
+    move_class_after_a_wrong_move(teacher, room, anna)
+    anna.close()
+
+    teacher.locator("#lesson").select_option("00")
+    expect(teacher.locator("#title")).to_contain_text("00 Start here")
+    expect(teacher.locator("#rows .right", has_text="✓")).to_have_count(3)
+    expect(teacher.locator("#work-count")).to_have_text(re.compile(r"(\d) of \1 collected"))
+    click(teacher, "Ben")
+    click(teacher, "Restart their server …")
+    click(teacher, "Restart")
+    expect(teacher.locator("#result")).to_contain_text("reload")
+    expect(teacher.locator("#health")).to_contain_text("Their server is running")
+    click(teacher, "Let them back in")
+    expect(teacher.locator("#result")).to_contain_text("code")
+    new_laptop = sign_in(open_browser(), "Ben", teacher.locator("#result").inner_text().split()[-1])
+    expect(notice(new_laptop)).to_contain_text("go to lesson 03")
+    expect(new_laptop.locator("#jp-main-dock-panel .lm-mod-current")).to_contain_text("03_")
+    new_laptop.close()
+    click(teacher, "Close")
+
+    assert_grades_equal_cards(teacher, tmp_path)

@@ -277,7 +277,7 @@ def test_csv_lists_solved_exercises_per_learner_and_lesson(learners: Path) -> No
     LessonRecord(Home(learners / "cy" / "region"), "05").record_evidence("05.5", {"by": "a checkpoint"})
     for name in ("=1+1", TEACHER_USER):
         (learners / name / "region").mkdir(parents=True)
-    first_count, fifth_count = str(len(first.exercises)), str(len(fifth.exercises))
+    first_count, fifth_count = str(len(first.exercises)), str(len(fifth.unsolved_required(())))
     rows = csv_rows()
     assert [row[:6] for row in rows] == [
         ["'=1+1", "", "0", "", "no", ""],

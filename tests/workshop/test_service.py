@@ -2,35 +2,31 @@
 
 from __future__ import annotations
 
-import asyncio
-import io
+import csv
+import errno
 import json
 import os
 import shutil
 import socket
 import subprocess
-import threading
 import time
-from types import SimpleNamespace
-from urllib.parse import quote
 from zipfile import ZipFile
 
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
-from tornado import httpserver, testing
 
-from aurora_lab.common.home import Home
 from aurora_lab.common.learner_folders import record_typed_name
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import CourseError, CoursePaths, find_places
 from aurora_lab.course.records.checkpoint_record import record_checkpoint
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
-from aurora_lab.course.workspace import Workspace
-from aurora_lab.workshop.client import RefusedError, call_class_service
+from aurora_lab.workshop.client import RefusedError
 from aurora_lab.workshop.handed_out import find_replay
+from aurora_lab.workshop.progress import learner_homes
 from support import ROOT, marks
+from support.course.class_service import NOTEBOOK, Learner, call, collect, dashboard, put
 from support.fakes.jupyter_server import ExtensionServer
 from support.fakes.script import patch_imports
 from support.releases.release_homes import install_release
@@ -38,120 +34,16 @@ from support.waiting import eventually
 
 pytestmark = [pytest.mark.extended, pytest.mark.usefixtures(*marks.isolated_cli.args, "service")]
 
-NOTEBOOK = "00_start_here.ipynb"
-USERS = {
-    "ann": {"name": "ann", "admin": False, "scopes": ["users:activity!user=ann"]},
-    "bo": {"name": "bo", "admin": False, "scopes": ["users:activity!user=bo"]},
-    "teacher": {"name": "teacher", "admin": True, "scopes": ["access:services"]},
-    "visit": {"name": "teacher", "admin": True, "scopes": ["access:servers!server=ann/"]},
-    "guest": {"name": "bo", "admin": False, "scopes": ["access:servers!server=ann/"]},
-}
-"""By token. The last two are what Ann's server gets when someone else opens it."""
 TEACHERS_ROUTES = [
     "",
     "setup",
     "now",
     "records.tar",
+    "room",
     "notebooks.zip",
     "attendance.csv",
     f"notebook/bo/{NOTEBOOK}",
 ]
-
-
-@pytest.fixture
-def service(tmp_path, monkeypatch):
-    from jupyterhub.services.auth import HubOAuth  # slow to import
-
-    from aurora_lab.workshop.service import create_application
-
-    async def identify(_auth, api_token, **_options):
-        return USERS.get(api_token)
-
-    monkeypatch.delenv("AURORA_LAB_COURSE", raising=False)
-    monkeypatch.setattr(HubOAuth, "_check_hub_authorization", identify)
-    monkeypatch.setenv("JUPYTERHUB_OAUTH_ACCESS_SCOPES", '["access:services!service=class"]')
-    listener, port = testing.bind_unused_port()
-    url = f"http://127.0.0.1:{port}"
-    monkeypatch.setenv("AURORA_LAB_CLASS_URL", f"{url}/services/class/")
-    monkeypatch.setenv("JUPYTERHUB_API_TOKEN", "")
-    loop = asyncio.new_event_loop()
-    server = httpserver.HTTPServer(None)
-
-    def restart():
-        server.request_callback = create_application(tmp_path / "hub", "/services/class/")
-
-    restart()
-    loop.call_soon(server.add_socket, listener)
-    (thread := threading.Thread(target=loop.run_forever)).start()
-    yield SimpleNamespace(url=url, port=port, folder=tmp_path / "hub", restart=restart)
-    loop.call_soon_threadsafe(server.stop)
-    asyncio.run_coroutine_threadsafe(server.close_all_connections(), loop).result()
-    loop.call_soon_threadsafe(loop.stop)
-    thread.join()
-    loop.close()
-    if HubOAuth.initialized():
-        # JupyterHub never closes the event loop of its synchronous calls.
-        HubOAuth.instance()._pool.shutdown()
-        HubOAuth.instance()._thread_loop.close()
-        HubOAuth.clear_instance()
-
-
-def call(token, route, body=None, method=None):
-    os.environ["JUPYTERHUB_API_TOKEN"] = token
-    return call_class_service(
-        route, json.dumps(body).encode() if isinstance(body, dict) else body, method=method
-    )
-
-
-def put(token, file, content):
-    call(token, f"learner/report/{quote(file, safe='')}?age=0", content, "PUT")
-
-
-def dashboard(query=""):
-    view = json.loads(call("teacher", f"now{query}"), parse_constant=pytest.fail)
-    return {"lesson": view["lesson"][:2], **{row["name"]: row for row in view["learners"]}}
-
-
-def collect():
-    with ZipFile(io.BytesIO(call("teacher", "notebooks.zip"))) as archive:
-        return {name: archive.read(name) for name in archive.namelist()}
-
-
-class Learner:
-    def __init__(self, folder, name):
-        from aurora_lab.workshop.reporter import Reporter  # slow to import
-
-        self.name = name
-        self.home = Home(folder / name / "region")
-        self.workspace = folder / name / "aurora-lab"
-        self.notebook = self.workspace / NOTEBOOK
-        (lessons := folder / "lessons").mkdir(parents=True, exist_ok=True)
-        self.original = shutil.copy(ROOT / "lessons" / NOTEBOOK, lessons)
-        Workspace(self.workspace).refresh(lessons)
-        self.reporter = Reporter(self.home, self.workspace)
-
-    def answer(self):
-        self.notebook.write_text(
-            self.notebook.read_text().replace("version = ...", f"version = '{self.name}'")
-        )
-        LessonRecord(self.home, "00").record_evidence("00.1", {"version": "private"})
-        LessonRecord(self.home, "00").record_pass("00.1")
-        ProgressLog(self.home).record_pass("00.1")
-
-    def report(self, **fields):
-        os.environ["JUPYTERHUB_API_TOKEN"] = self.name
-        self.reporter.report(**fields)
-        return self.reporter.instructions
-
-
-@pytest.fixture
-def ann(tmp_path):
-    return Learner(tmp_path, "ann")
-
-
-@pytest.fixture
-def bo(tmp_path):
-    return Learner(tmp_path, "bo")
 
 
 def test_reports_reach_the_teacher_and_outlast_a_restart(service, ann, bo):
@@ -181,7 +73,7 @@ def test_reports_reach_the_teacher_and_outlast_a_restart(service, ann, bo):
     assert ann.report()["help"] == ""
 
 
-def test_what_the_hub_missed_is_sent_later_and_a_reset_is_followed(ann, monkeypatch):
+def test_what_the_hub_missed_is_sent_later_and_a_reset_leaves_the_notebooks_last_copy(ann, monkeypatch):
     ann.answer()
     with monkeypatch.context() as patch, socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
@@ -193,14 +85,17 @@ def test_what_the_hub_missed_is_sent_later_and_a_reset_is_followed(ann, monkeypa
     LessonRecord(ann.home, "00").archive("1")
     shutil.copy(ann.original, ann.notebook)
     ann.report()
-    assert collect() == dashboard()["ann"]["tries"] == {}
+    ProgressLog(ann.home).reset_lesson("00")
+    ann.report()
+    assert dashboard()["ann"]["tries"] == {}
+    assert b"version = 'ann'" in collect()[f"ann/aurora-lab/{NOTEBOOK}"]
 
 
 @pytest.mark.parametrize("token", ["ann", "visit", "guest", "unknown"])
 def test_no_token_that_a_learner_can_have_opens_the_teachers_routes(token):
     requests = [(route, None) for route in TEACHERS_ROUTES]
     for route, body in requests + [
-        (route, {"name": "bo", "goal": "00.4"}) for route in ("move", "code", "helped")
+        (route, {"name": "bo", "goal": "00.4"}) for route in ("move", "withdraw", "code", "helped", "restart")
     ]:
         with pytest.raises(RefusedError, match="only for the teacher"):
             call(token, route, body)
@@ -236,7 +131,10 @@ def test_file_over_a_limit_is_refused_in_view_of_both_and_the_last_copy_stays(an
     os.truncate(ann.notebook, 20_000_001)
     assert "clear its outputs" in ann.report()["problem"] == dashboard()["ann"]["problem"]
     assert collect() == before
-    ann.notebook.write_text("{}")
+    ann.notebook.write_text("{")
+    assert "It is damaged" in ann.report()["problem"]
+    assert collect() == before
+    ann.notebook.write_text('{"cells": []}')
     assert ann.report()["problem"] == ""
 
 
@@ -394,3 +292,137 @@ def test_page_learns_of_a_visitor_and_of_a_failed_move_and_can_ask_for_help(ann,
     call("teacher", "move", {"goal": "05"})
     ann.report()
     assert page.call("class")[1]["moveError"] == ""
+
+
+def test_renamed_and_moved_notebook_stays_the_lessons_also_beside_a_fresh_copy(ann):
+    ann.answer()
+    ann.report()
+    (ann.workspace / "done").mkdir()
+    moved = ann.notebook.rename(ann.workspace / "done" / "mine.ipynb")
+    shutil.copy(ann.original, ann.notebook)
+    moved.write_text(moved.read_text().replace("version = 'ann'", "version = 'later'"))
+    ann.report()
+    assert collect() == {f"ann/aurora-lab/{NOTEBOOK}": moved.read_bytes()}
+    assert call("teacher", "notebook/ann/00") == moved.read_bytes()
+    assert ann.reporter.locate("00.4") == "done/mine.ipynb"
+
+
+def test_notebook_that_beaa3c71_stored_under_its_new_name_is_the_lessons(service, ann):
+    ann.answer()
+    put("ann", "aurora-lab/mine.ipynb", ann.notebook.read_bytes())
+    ann.notebook.unlink()
+    ann.report()
+    service.restart()
+    assert dashboard()["ann"]["day"]["00"]["collected"]
+    assert list(collect()) == [f"ann/aurora-lab/{NOTEBOOK}"]
+
+
+def test_download_says_whose_solved_exercises_have_no_notebook(ann, service, run_cli, tmp_path):
+    ann.answer()
+    ann.notebook.unlink()
+    ann.report()
+    sentence = "ann has solved 00.1, but there is no notebook of that lesson.\n"
+    assert collect() == {"missing.txt": sentence.encode()}
+    assert not dashboard()["ann"]["day"]["00"]["collected"]
+    os.environ["JUPYTERHUB_API_TOKEN"] = "teacher"
+    assert sentence in run_cli("class", service.url, "--collect", str(tmp_path / "n.zip")).stderr
+
+
+def test_one_learners_broken_files_cost_the_class_nothing(service, ann, bo, run_cli):
+    bo.answer()
+    bo.report()
+    ann.report()
+    nested = b'{"cells":[{"metadata":' + b'{"a":' * 600 + b"1" + b"}" * 600 + b"}]}"
+    shift = {"seed": 1, "minutes": 1, "day": "", "planned": 1, "outcomes": [], "earned": 1, "expected": 1}
+    put("ann", "aurora-lab/x.ipynb", nested)
+    put("ann", "region/course/checkpoint.txt", b"77")
+    put("ann", "region/course/night.json", json.dumps(shift | {"income": [[-100, 1]]}).encode())
+    service.restart()
+    assert f"bo/aurora-lab/{NOTEBOOK}" in collect()
+    assert run_cli("class", service.url).exit_code == 0
+
+
+def test_reports_arrive_if_the_hub_has_a_path_prefix(service, ann):
+    service.restart("/jupyter/services/class/")
+    ann.answer()
+    assert ann.report()["problem"] == ""
+    assert (service.folder / "reports/ann/aurora-lab" / NOTEBOOK).exists()
+
+
+def test_full_disk_is_shown_to_both_and_stops_neither_help_nor_moves(ann, monkeypatch):
+    def refuse(*_, **__):
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    ann.answer()
+    with monkeypatch.context() as patch:
+        patch.setattr("aurora_lab.workshop.store.write_atomically", refuse)
+        call("teacher", "move", {"goal": "03"})
+        state, row = ann.report(help="00.1"), dashboard()["ann"]
+        assert (state["offer"]["goal"], row["online"], row["help"]) == ("03", True, "00.1")
+        assert "can't write to its disk (No space left" in state["problem"] == row["problem"]
+        assert "would be lost in a restart" in json.loads(call("teacher", "now"))["problem"]
+    assert (ann.report()["problem"], len(collect())) == ("", 1)
+
+
+def test_both_learn_that_reports_do_not_arrive(service, ann, monkeypatch):
+    service.accounts["ann"] = {"server": "/user/ann/"}
+    (service.folder / "reports/ann/region").mkdir(parents=True)
+    call("teacher", "attendance.csv")
+    assert dashboard()["ann"]["problem"] == "", "a server that has just started may not have reported yet"
+    monkeypatch.setattr("aurora_lab.workshop.store.OFFLINE_SECONDS", 0)
+    assert "its reports don't arrive" in dashboard()["ann"]["problem"]
+    monkeypatch.setenv("AURORA_LAB_CLASS_URL", f"{service.url}/wrong/")
+    monkeypatch.setattr("aurora_lab.workshop.reporter.SILENCE_SECONDS", 0)
+    ann.reporter.try_report()
+    assert "Your work isn't reaching your teacher" in ann.reporter.problem
+    assert "404" in ann.reporter.problem
+
+
+def test_deleted_account_and_teachers_leave_the_class_but_work_is_kept(service, ann, bo, tmp_path):
+    for learner in (ann, bo):
+        learner.answer()
+        learner.report()
+    (service.folder / "reports/prof/region").mkdir(parents=True)
+    assert Learner(tmp_path, "prof").report() == {"problem": ""}
+    service.accounts.update(ann={}, prof={"admin": True})
+    attendance = call("teacher", "attendance.csv").decode("utf-8-sig")
+    assert [line.partition(",")[0] for line in attendance.splitlines()] == ["learner", "ann"]
+    service.restart()
+    assert list(dashboard()) == ["lesson", "ann"]
+    assert list(learner_homes(service.folder / "reports")) == ["ann"]
+    assert list(collect()) == [f"{name}/aurora-lab/{NOTEBOOK}" for name in ("ann", "bo")]
+
+
+def test_withdrawn_move_is_no_longer_offered_and_hands_out_nothing(ann):
+    call("teacher", "move", {"goal": "03.2"})
+    assert json.loads(call("ann", "learner/position")) == {"lesson": "03"}
+    call("teacher", "withdraw", {})
+    assert (ann.report()["offer"], json.loads(call("ann", "learner/position"))) == (None, {"lesson": "00"})
+    edition = find_places().edition
+    with pytest.raises(RefusedError, match="hasn't handed out"):
+        call("ann", f"learner/replay/03.2?edition={edition}")
+
+
+def test_counts_tell_core_optional_and_filled_in_exercises_apart(ann):
+    LessonRecord(ann.home, "03").record_filled_in("03.1")
+    for exercise in ("03.2", "03.3", "03.8"):
+        ProgressLog(ann.home).record_pass(exercise)
+    ann.report()
+    row = dashboard("?lesson=03")["ann"]
+    assert row["day"]["03"] == {"solved": 2, "optional": 1, "filled": 1, "done": True, "collected": False}
+    assert (row["done"], row["tries"]["03.1"]["filled"], row["tries"]["03.2"]["passed"]) == (True, True, True)
+    (attended,) = csv.DictReader(call("teacher", "attendance.csv").decode("utf-8-sig").splitlines())
+    columns = ("solved", "of", "done", "optional solved", "filled in")
+    assert [attended[column] for column in columns] == ["2", "3", "yes", "1", "03.1"]
+
+
+@pytest.mark.parametrize(("kills", "message"), [(0, "kernel died"), (1, "ran out of memory")])
+def test_teacher_sees_a_kernels_death_and_its_cause_only_if_linux_counted_it(
+    ann, monkeypatch, kills, message
+):
+    from aurora_lab.workshop.reporter import count_oom_kills
+
+    before = count_oom_kills()
+    monkeypatch.setattr("aurora_lab.workshop.reporter.count_oom_kills", lambda: before + kills)
+    ann.reporter.record_kernel_death()
+    assert message in ann.report()["problem"] == dashboard()["ann"]["problem"]

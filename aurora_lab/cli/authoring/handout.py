@@ -24,6 +24,7 @@ INCLUDED_PATHS = (
     "lessons",
     "checks",
     "docker",
+    "docker/workshop/Dockerfile",
     "docs",
     ".devcontainer",
     ".dockerignore",
@@ -36,8 +37,10 @@ INCLUDED_PATHS = (
 """The paths that learners get, if they exist. The README's links to anything else won't work in the copy."""
 COMPOSE_SETTINGS = "COMPOSE_FILE=docker/compose.yml\n"
 """The `.env` that `docker compose up` needs. It isn't copied, because an instructor's may hold secrets."""
-IGNORE_INSTRUCTOR_FILES = shutil.ignore_patterns("__pycache__", ".*_cache", "tests", "grading", "conftest.py")
-"""Tests contain the answers, and the grading tools are only for instructors."""
+IGNORE_INSTRUCTOR_FILES = shutil.ignore_patterns(
+    "__pycache__", ".*_cache", "tests", "grading", "workshop", "conftest.py"
+)
+"""Tests contain the answers, the grading tools are for instructors, and a hub's configuration has secrets."""
 INSTRUCTOR_COMMAND_PATTERN = re.compile(r"^ {4}.*(?:\bpytest\b|\bsolutions/).*\n", re.MULTILINE)
 """Matches the README's commands that need the tests or the solutions."""
 PACKAGE = "aurora_lab"

@@ -89,7 +89,7 @@ async def _simulate_class(count: int) -> tuple[float, float]:
                     delays.append(time.monotonic() - checked_at.pop(row["name"]))
             await asyncio.sleep(PAGE_POLL_SECONDS)
 
-    command = [sys.executable, "-P", "-m", "aurora_lab.workshop.service"]
+    command = [sys.executable, "-P", "-m", "aurora_lab.workshop"]
     with (
         closing(httpclient.AsyncHTTPClient(force_instance=True, max_clients=count + 1)) as client,
         tempfile.TemporaryDirectory() as folder,
@@ -97,7 +97,7 @@ async def _simulate_class(count: int) -> tuple[float, float]:
     ):
         while service.poll() is None:
             await asyncio.sleep(0.1)
-            with suppress(ConnectionError):
+            with suppress(ConnectionError, httpclient.HTTPClientError):
                 await call("teacher", "now?lesson=05")
                 break
         process = psutil.Process(service.pid)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import shutil
 from collections.abc import Collection, Mapping
 from datetime import datetime
 from pathlib import Path
@@ -44,6 +45,7 @@ def checkpoint_command(
     from aurora_lab.course.formats.editions import select_edition_of_file
     from aurora_lab.course.kernel.kernel_runner import KernelRunner
     from aurora_lab.course.kernel.request_author import lesson_environment
+    from aurora_lab.course.lesson_notebooks import find_notebook
     from aurora_lab.workshop.handed_out import find_replay
 
     paths = find_places()
@@ -52,7 +54,8 @@ def checkpoint_command(
     number = selected_lesson.number
     definition = load_lesson(paths.checks_path(number))
     learner_workspace = prepare_workspace(workspace)
-    edition = select_edition_of_file(paths, number, learner_workspace.folder / selected_lesson.path.name)
+    notebook = find_notebook(learner_workspace.folder, selected_lesson)
+    edition = select_edition_of_file(paths, number, notebook)
     replay = find_replay(edition, definition, f"{number}.{exercise.partition('.')[2]}") if exercise else None
     home = context.get_home()
     context.activate_region_environment(home, context.start_region(home, runtime, scale))
@@ -61,19 +64,28 @@ def checkpoint_command(
         click.echo(f"Setting up lesson {number} ...", err=True)
     environment = {**os.environ, **lesson_environment(number)}
     runner = KernelRunner(
-        learner_workspace.folder, environment, number, lambda text: click.echo(text, nl=False, err=True)
+        notebook.parent, environment, number, lambda text: click.echo(text, nl=False, err=True)
     )
     checkpoint.run_lesson_setup(definition, runner)
     answers = replay.answers if replay else {}
     if replay:
-        checkpoint.replay_in_new_kernel(replay, home, learner_workspace.folder, environment, print_to_stderr)
+        checkpoint.replay_in_new_kernel(replay, home, notebook.parent, environment, print_to_stderr)
         for name in answers:
             # Record each exercise, because `lab.resume()` restores definitions only up to the last recorded one. Record
             # hidden variables as None, so that it doesn't restore the solutions' results.
             hidden = set(replay.hidden_variables).intersection(definition[name].variables)
             LessonRecord(home, number).record_evidence(name, dict.fromkeys(hidden))
     solved = ProgressLog(home).solved_exercises().keys()
-    _fill_in_answers(learner_workspace, selected_lesson, edition, answers, solved)
+    _fill_in_answers(
+        learner_workspace,
+        selected_lesson,
+        notebook,
+        edition=edition,
+        answers=answers,
+        solved_exercises=solved,
+    )
+    for name in answers.keys() - solved:
+        LessonRecord(home, number).record_filled_in(name)
     record_checkpoint(home, replay.exercise if replay else number)
     click.echo(f"The region is now at the start of {exercise or f'lesson {number}'}.")
     click.echo(f"If the notebook is open: {checkpoint.reload_instructions(exercise)}")
@@ -84,6 +96,8 @@ def checkpoint_command(
 def _fill_in_answers(
     workspace: Workspace,
     lesson: CatalogEntry,
+    path: Path,
+    *,
     edition: CoursePaths,
     answers: Mapping[str, str],
     solved_exercises: Collection[str],
@@ -96,17 +110,15 @@ def _fill_in_answers(
     from aurora_lab.course.formats import notebooks
     from aurora_lab.course.formats.editions import read_edition
 
-    path = workspace.folder / lesson.path.name
     now = datetime.now().astimezone()
     original = read_edition(edition, lesson.number)
     try:
         filled_text = checkpoint.fill_in_solutions(path, original, answers, solved_exercises)
         backup = workspace.back_up(path, now) if filled_text else None
     except notebooks.NotebookError:
-        click.echo(
-            f"Your notebook {lesson.path.name} can't be read, so it is replaced with the lesson's original."
-        )
-        backup = workspace.reset_lesson(lesson, now)
+        click.echo(f"Your notebook {path.name} can't be read, so it is replaced with the lesson's original.")
+        backup = workspace.move_to_backups(path, now) if path.exists() else None
+        shutil.copyfile(lesson.path, path)
         filled_text = checkpoint.fill_in_solutions(
             path, notebooks.read(lesson.path), answers, solved_exercises
         )

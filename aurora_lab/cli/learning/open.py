@@ -75,8 +75,9 @@ def open_command(
     """
     paths = find_places()
     exercise = lesson.zfill(len("08.4")) if lesson and re.fullmatch(EXERCISE_PATTERN, lesson) else ""
-    notebook = HOME_PAGE if lesson is None else find_lesson(exercise.partition(".")[0] or lesson).path.name
+    entry = None if lesson is None else find_lesson(exercise.partition(".")[0] or lesson)
     folder = prepare_workspace(workspace).folder
+    notebook = locate_notebook(folder, entry) if entry else HOME_PAGE
     home = context.get_home()
     session = activate_jupyter_session(home, folder)
     browser = not no_browser and can_open_browser(os.environ)
@@ -169,6 +170,13 @@ def activate_jupyter_session(home: Home, workspace: Path) -> server.JupyterSessi
     session_variables = {**session.environment(), "AURORA_LAB_WORKSPACE": str(workspace)}
     replace_environment(os.environ, {**jupyter_environment(os.environ), **session_variables})
     return session
+
+
+def locate_notebook(folder: Path, lesson: CatalogEntry) -> str:
+    """Return the path of the learner's notebook within their folder."""
+    from aurora_lab.course.lesson_notebooks import find_notebook
+
+    return find_notebook(folder, lesson).relative_to(folder).as_posix()
 
 
 def choose_lesson(name: str | None) -> CatalogEntry | None:

@@ -35,6 +35,8 @@ def points_command(*, notebook: str | None, html: bool, workspace: Path | None) 
 
 def _find_notebook(name: str | None, folder: Path, paths: CoursePaths) -> Path:
     """Return the named file, or the learner's latest notebook of a lesson. Raise CommandError if there is none."""
+    from aurora_lab.course.lesson_notebooks import find_notebooks
+
     if name is not None:
         if named_file := next((path for path in (Path(name), folder / name) if path.is_file()), None):
             return named_file
@@ -42,9 +44,8 @@ def _find_notebook(name: str | None, folder: Path, paths: CoursePaths) -> Path:
             raise CommandError(f"There is no notebook {name}. Specify a file or a lesson number.")
     lessons = read_catalog(paths.lessons) if name is None else [find_lesson(name)]
     # `watch --text` keeps the answers in a .py file next to the notebook.
-    files = [
-        (folder / lesson.path.name).with_suffix(suffix) for lesson in lessons for suffix in (".ipynb", ".py")
-    ]
+    notebooks = find_notebooks(folder, lessons).values()
+    files = [path.with_suffix(suffix) for path in notebooks for suffix in (".ipynb", ".py")]
     if not (existing := [path for path in files if path.is_file()]):
         raise CommandError(
             f"There is no notebook of {'a' if name is None else 'this'} lesson in {folder}. "

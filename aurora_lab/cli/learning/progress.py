@@ -11,8 +11,9 @@ from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.options import home_option
 from aurora_lab.common.home import Home
+from aurora_lab.course.lesson_notebooks import read_learner_catalog
 from aurora_lab.course.overview.progress_cards import progress_card
-from aurora_lab.course.places import find_places, read_learner_catalog
+from aurora_lab.course.places import find_places
 from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.course.shift.record import income_sparkline, load_recent_shift
 from aurora_lab.course.workspace import resolve_workspace

@@ -46,11 +46,17 @@ def reset_command(lesson: str | None, yes: bool, workspace: Path | None) -> None
 
 def reset_lesson(lesson: CatalogEntry, workspace: Workspace) -> None:
     """Reset a lesson's notebook and its recorded progress, and back up both. Raise OSError on failure."""
+    from aurora_lab.course.lesson_notebooks import find_notebook
     from aurora_lab.course.overview import home_page
 
     now = datetime.now().astimezone()
-    backup = workspace.reset_lesson(lesson, now)
-    if backup is not None:
+    own = find_notebook(workspace.folder, lesson)
+    is_elsewhere = own.exists() and own != workspace.folder / lesson.path.name
+    backups = [
+        workspace.move_to_backups(own, now) if is_elsewhere else None,
+        workspace.reset_lesson(lesson, now),
+    ]
+    for backup in filter(None, backups):
         click.echo(f"Your notebook was backed up to {backup}.")
     for path in workspace.folder.glob(f"{lesson.path.stem}.updated*.ipynb"):
         click.echo(f"{path.name} was moved to {workspace.move_to_backups(path, now)}.")

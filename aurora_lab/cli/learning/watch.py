@@ -67,6 +67,7 @@ def _watch_lesson(paths: CoursePaths, lesson: CatalogEntry, workspace: Workspace
     from aurora_lab.course.formats.plaintext import notebook_to_text
     from aurora_lab.course.kernel.kernel_runner import KernelRunner
     from aurora_lab.course.kernel.request_author import lesson_environment
+    from aurora_lab.course.lesson_notebooks import find_notebook
     from aurora_lab.course.records.lesson_record import LessonRecord
     from aurora_lab.course.records.progress import ProgressLog
     from aurora_lab.course.watch.file_watcher import LessonFileWatcher
@@ -76,9 +77,9 @@ def _watch_lesson(paths: CoursePaths, lesson: CatalogEntry, workspace: Workspace
     checker = CheckerClient(home)
     environment = {**os.environ, **lesson_environment(lesson.number)}
     print_output = partial(click.echo, nl=False)
-    runner = KernelRunner(workspace.folder, environment, lesson.number, print_output) if text else None
+    path = find_notebook(workspace.folder, lesson)
+    runner = KernelRunner(path.parent, environment, lesson.number, print_output) if text else None
     try:
-        path = workspace.folder / lesson.path.name
         if text:
             notebook = path
             path = path.with_suffix(".py")

@@ -42,7 +42,8 @@ RESET_SUFFIX = re.compile(r"\.\d{4}-\d\d-\d\d-\d{6}(-\d+)?")
 
 DOWNLOADS: Layout = {
     "packages": {
-        r"\.?(postgresql|postgis|mysql|opentofu|terraform-provider|ziglang|aurora)\b.*|\.missed": None
+        r"\.?(postgresql|postgis|mysql|opentofu|terraform-provider|ziglang|aurora)\b.*|\.missed": None,
+        r"\.?configurable-http-proxy\b.*": None,
     },
     "postgresql": {r"\.?[\d.]+-[0-9a-f]{8}.*": None},
     "templates": {**TEMPLATES, "authority": None},

@@ -21,6 +21,7 @@ from rich.text import Text
 
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
+from aurora_lab.cli.sanitize import escape_controls
 from aurora_lab.common.home import Home
 from aurora_lab.course.formats.plaintext import read_lesson_file
 from aurora_lab.course.overview.review import read_prediction
@@ -28,7 +29,7 @@ from aurora_lab.course.places import CatalogEntry, find_places, read_catalog
 from aurora_lab.course.shift.record import income_sparkline
 from aurora_lab.course.workspace import find_lesson
 from aurora_lab.workshop.client import TOKEN_VARIABLE, call_class_service
-from aurora_lab.workshop.files import write_notebooks_zip
+from aurora_lab.workshop.files import read_missing, write_notebooks_zip
 from aurora_lab.workshop.progress import (
     LearnerStatus,
     NoClassError,
@@ -189,6 +190,7 @@ def _collect_notebooks(file: Path, hub: str, homes: dict[str, Home]) -> None:
             write_notebooks_zip(file, homes)
     except OSError as error:
         raise CommandError(f"{file} cannot be written ({error.strerror}). Choose another path.") from error
+    click.echo(escape_controls(read_missing(file)), nl=False, err=True)
     click.echo(f"Wrote the notebooks to {file} (learners: {len(homes)}).", err=True)
 
 
@@ -212,7 +214,9 @@ def _progress_table(learners: list[LearnerStatus], entry: CatalogEntry) -> Table
         cells = []
         for exercise in entry.exercises:
             attempts = learner.attempts.get(exercise)
-            if attempts is None or not (attempts.passed or attempts.failures):
+            if attempts is not None and attempts.is_filled_in:
+                cells.append(Text("→", "dim"))
+            elif attempts is None or not (attempts.passed or attempts.failures):
                 cells.append(Text("·", "dim"))
             elif attempts.passed:
                 cells.append(Text("✓", "green"))

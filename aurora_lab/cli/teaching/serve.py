@@ -11,6 +11,7 @@ from aurora_lab.cli import context
 from aurora_lab.cli.learning.open import (
     activate_jupyter_session,
     choose_lesson,
+    locate_notebook,
     prepare_workspace,
     update_home_page,
 )
@@ -88,9 +89,8 @@ def serve_command(
             ]
             server.run_server(server.import_lab_app(), arguments, session.log, lambda: None)
         elif HUB_URL_VARIABLE in os.environ:
-            # In a class, the instructor chooses the path.
             lesson = choose_lesson(None)
-            serve_for_jupyterhub(session, lesson.path.name if lesson else None)
+            serve_for_jupyterhub(session, locate_notebook(folder, lesson) if lesson else None)
         else:
             update_home_page(home, folder, hide_answers=True)
             with server.reserve_port(port) as jupyter_port:

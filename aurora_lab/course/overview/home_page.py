@@ -13,13 +13,13 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
-from urllib.parse import quote
 
 from aurora_lab.common.home import Home
 from aurora_lab.common.wording import pluralize
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.learner_files import is_lab_file, set_learners_file_aside
 from aurora_lab.course.learning_paths import FIRST_PATH, LEARNING_PATHS, LearningPath
+from aurora_lab.course.lesson_notebooks import read_learner_catalog
 from aurora_lab.course.overview.progress_cards import describe_next_step, describe_unsolved
 from aurora_lab.course.overview.review import ReviewSchedule, format_due_count
 from aurora_lab.course.places import (
@@ -31,7 +31,6 @@ from aurora_lab.course.places import (
     CourseError,
     CoursePaths,
     find_places,
-    read_learner_catalog,
 )
 from aurora_lab.course.real_aws.ledger import format_reminders
 from aurora_lab.course.records.lesson_record import LessonRecord
@@ -245,7 +244,7 @@ def _escape(text: object) -> str:
 def _start_button(label: str, lesson: CatalogEntry, path: LearningPath | None = None) -> str:
     """Return a link that looks like a button. It opens the lesson, and chooses `path` if there is one."""
     classes = f"aurora-lab-start aurora-lab-path-{path.id}" if path else "aurora-lab-start"
-    return f'<a class="{classes}" href="{quote(lesson.path.name)}">{label}</a>'
+    return f'<a class="{classes}" href="{lesson.link}">{label}</a>'
 
 
 def _format_paths(catalog: Catalog, chosen: LearningPath | None = None) -> str:
@@ -253,9 +252,7 @@ def _format_paths(catalog: Catalog, chosen: LearningPath | None = None) -> str:
     rows = ["| If you have | You learn to | Lessons |", "|:--|:--|:--|"]
     for path in LEARNING_PATHS.values():
         if lessons := path.select(catalog):
-            link = (
-                f'<a class="aurora-lab-path-{path.id}" href="{quote(lessons[0].path.name)}">{path.title}</a>'
-            )
+            link = f'<a class="aurora-lab-path-{path.id}" href="{lessons[0].link}">{path.title}</a>'
             numbers = (
                 ", ".join(
                     " or ".join(filter(None, (lesson.number, alternative_lesson(lesson, path))))
@@ -288,7 +285,7 @@ def _format_lessons(lessons: Catalog, solved_at: SolvedAt) -> str:
 
 
 def _lesson_link(lesson: CatalogEntry) -> str:
-    return f"[{lesson.number} {lesson.title}]({quote(lesson.path.name)})"
+    return f"[{lesson.number} {lesson.title}]({lesson.link})"
 
 
 def _format_last_shift(shift: ShiftRecord) -> str:
@@ -306,7 +303,7 @@ def _format_last_shift(shift: ShiftRecord) -> str:
 
 def _exercise_link(lesson: CatalogEntry, exercise: str) -> str:
     """A link to the exercise's notebook, which opens at its next exercise."""
-    return f"[{lesson.titles.get(exercise, exercise)}]({quote(lesson.path.name)}) in *{lesson.title}*"
+    return f"[{lesson.titles.get(exercise, exercise)}]({lesson.link}) in *{lesson.title}*"
 
 
 def _format_time_remaining(lesson: CatalogEntry, solved_at: SolvedAt) -> str:

@@ -80,9 +80,9 @@ class LessonRecord:
     def has_activity(self) -> bool:
         """Return whether the learner has worked on the lesson.
 
-        Evidence alone doesn't count, because a checkpoint records evidence without the learner doing anything.
+        What a checkpoint records doesn't count, because the learner hasn't done anything.
         """
-        return any(entry.keys() - {"evidence"} for entry in self.entries().values())
+        return any(entry.keys() - {"evidence", "filled_in"} for entry in self.entries().values())
 
     def record_prediction(self, exercise: str, letter: str) -> str:
         """Record a prediction unless there already is one. Return the one that counts."""
@@ -124,6 +124,11 @@ class LessonRecord:
         """Record that the region was taken back to the start of this exercise."""
         with self._edit(exercise) as entry:
             entry["set_up"] = iso_timestamp()
+
+    def record_filled_in(self, exercise: str) -> None:
+        """Record that a checkpoint has taken the learner past this exercise, and given them its solution."""
+        with self._edit(exercise) as entry:
+            entry["filled_in"] = True
 
     def advance_hint(self, exercise: str, hint_count: int) -> int:
         """Count a request for a hint, and return the index of the hint to show."""

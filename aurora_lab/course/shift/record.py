@@ -147,7 +147,7 @@ def income_sparkline(income: Sequence[Sequence[int]]) -> str:
     """Return a bar for each interval that shows actual over expected income, or a dot if there was no income."""
     return "".join(
         SPARKLINE_LEVELS[min(len(SPARKLINE_LEVELS) - 1, earned * len(SPARKLINE_LEVELS) // max(1, expected))]
-        if earned
+        if earned > 0
         else SPARKLINE_ZERO
         for earned, expected in income
     )

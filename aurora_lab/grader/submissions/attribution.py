@@ -287,10 +287,15 @@ def _submitter_from_gradescope(submission: GradescopeSubmission, roster: Roster)
 def _identify_by_workshop_home(file: SubmittedFile) -> Submitter | None:
     folders = _folder_names(file)
     if WORKSPACE_FOLDER in folders[1:]:
-        return Submitter(read_typed_name(file.root.joinpath(*folders[: folders.index(WORKSPACE_FOLDER, 1)])))
+        return _submitter_from_account(file.root.joinpath(*folders[: folders.index(WORKSPACE_FOLDER, 1)]))
     home = file.root if file.root.is_dir() else file.root.parent
     is_learner_home = home.name == WORKSPACE_FOLDER and (home.parent / REGION_FOLDER).is_dir()
-    return Submitter(read_typed_name(home.parent)) if is_learner_home else None
+    return _submitter_from_account(home.parent) if is_learner_home else None
+
+
+def _submitter_from_account(learner_folder: Path) -> Submitter:
+    """The account is the id, because a hub keeps apart names that are one person's elsewhere: José and Jose."""
+    return Submitter(read_typed_name(learner_folder), learner_folder.name.lower())
 
 
 def _identify_by_roster(file: SubmittedFile, roster: Roster) -> Submitter | None:

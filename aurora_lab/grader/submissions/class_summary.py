@@ -38,7 +38,7 @@ class MissedExercise:
 def find_missed_exercises(learners: LearnerIndex, grades: Sequence[FinalGrade]) -> list[MissedExercise]:
     """Return the exercises that somebody missed, the worst first. Only each learner's counted attempt is used.
 
-    An exercise that doesn't count isn't missed if the learner left it unanswered.
+    An exercise that doesn't count isn't missed if the learner left it unanswered. Nor is one that was filled in.
     """
     counted = {
         (grade.learner.key, grade.attempt.lesson): grade.attempt
@@ -51,7 +51,7 @@ def find_missed_exercises(learners: LearnerIndex, grades: Sequence[FinalGrade]) 
         if key in counted and is_same_file(submission.as_attempt(), counted[key]):
             del counted[key]  # the same file may be in two downloads
             for result in submission.results:
-                if result.answered or submission.counts(result):
+                if result.name != BY_CHECKPOINT and (result.answered or submission.counts(result)):
                     by_exercise[result.exercise].append(result)
     missed = [
         _summarize(results) for results in by_exercise.values() if not all(each.passed for each in results)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -99,7 +99,7 @@ class LearnerIndex:
             return self.learner_in_row(int(key[1]))
         name = _submitter_name(submission)
         has_namesake = len(self._keys_by_name[name]) > 1
-        if submission.student_id not in ("", name):
+        if submission.student_id not in ("", name, name.lower()):
             has_namesake |= bool(self.roster.matching_rows(Submitter(name)))
         return Learner(f"{name} ({submission.student_id or submission.place})" if has_namesake else name, key)
 
@@ -145,4 +145,11 @@ def _find_namesakes(submissions: Sequence[Submission]) -> set[tuple[str, str]]:
             ids[normalize_text(item.student), item.expected_lesson, item.platform, download].add(
                 item.student_id
             )
-    return {(name, lesson) for (name, lesson, *_), student_ids in ids.items() if len(student_ids) > 1}
+    namesakes = {(name, lesson) for (name, lesson, *_), student_ids in ids.items() if len(student_ids) > 1}
+    # A hub's accounts are different people even if they have no lesson in common.
+    of_accounts = [
+        item for item in submissions if item.student_id == item.student.lower() and not item.platform
+    ]
+    accounts = Counter(map(normalize_text, {item.student_id for item in of_accounts}))
+    names = {(normalize_text(item.student), item.expected_lesson) for item in of_accounts}
+    return namesakes | {(name, lesson) for name, lesson in names if accounts[name] > 1}

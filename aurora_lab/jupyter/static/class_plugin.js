@@ -1,7 +1,10 @@
 // A learner's side of a class: the teacher's moves, a button to ask for help, and notices when the teacher visits.
 // page_plugins.js loads this module, and workshop/reporter.py answers it.
 
+import { createToolbarButton } from "./toolbar_button.js";
+
 const POLL_MILLISECONDS = 1500;
+const TEACHERS_COPY = /\.teacher(-\d+)?\.ipynb$/;
 const BAR_HEIGHT = 40;
 
 const markOf = (cell) => cell?.model.getMetadata("aurora_lab") ?? {};
@@ -13,19 +16,19 @@ export async function createPlugins(library) {
   if (!PageConfig.getOption("hubPrefix")) return [];
   const { ServerConnection } = await library("@jupyterlab/services");
   const { NotebookActions } = await library("@jupyterlab/notebook");
-  const { showErrorMessage } = await library("@jupyterlab/apputils");
-  const { ToolbarButton } = await library("@jupyterlab/ui-components");
+  const { Notification, showErrorMessage } = await library("@jupyterlab/apputils");
   const { Widget } = await library("@lumino/widgets");
 
   function activate(app) {
     const settings = app.serviceManager.serverSettings;
-    const panels = new Map(); // each open notebook, with its button for help and its merger
+    const panels = new Map(); // each open notebook, with its button for help
     const bar = new Widget();
     let state = {};
     let followedAt; // the time of the last checkpoint that this tab has caught up with
     let declinedAt;
     let busyText = "";
-    let isMoving = false;
+    let dismissedCopy;
+    let hasOpenedVisit = false;
     let rendered;
 
     async function request(body) {
@@ -35,12 +38,14 @@ export async function createPlugins(library) {
       const response = await ServerConnection.makeRequest(url, init, settings);
       if (!response.ok) throw await ServerConnection.ResponseError.create(response);
       state = await response.json();
-      followedAt ??= state.checkpoint.at ?? 0;
+      followedAt ??= state.checkpoint?.at ?? 0;
       render();
     }
 
+    // Each file has one writer: see workshop/visits.py.
+    const isMine = ({ path }) => TEACHERS_COPY.test(path) === Boolean(state.isVisitor);
     const saveAll = () =>
-      Promise.all([...panels.keys()].filter(({ context }) => context.model.dirty).map(({ context }) => context.save()));
+      Promise.all([...panels.keys()].filter(({ context }) => context.model.dirty && isMine(context)).map(({ context }) => context.save()));
 
     async function whileBusy(text, action) {
       busyText = text;
@@ -56,9 +61,11 @@ export async function createPlugins(library) {
     }
 
     async function acceptMove(goal) {
-      await saveAll();
-      isMoving = true;
+      // The move changes the notebook's file, so nobody may type until the tab has loaded it again.
+      const frozen = [...panels.keys()].map(({ content }) => content.node);
+      for (const node of frozen) node.inert = true;
       try {
+        await saveAll();
         await request({ goal });
         // The move runs on the server, so it outlasts a restart of the hub. A poll from before it may still arrive.
         do {
@@ -67,7 +74,7 @@ export async function createPlugins(library) {
         } while (state.movingTo);
         if (!state.moveError) await followCheckpoint();
       } finally {
-        isMoving = false;
+        for (const node of frozen) node.inert = false;
       }
     }
 
@@ -79,7 +86,7 @@ export async function createPlugins(library) {
       const { context, sessionContext, content } = panel;
       await Promise.all([context.ready, sessionContext.ready, panel.revealed]);
       if (wasOpen) {
-        if (context.model.dirty) await panels.get(panel).merge().then(() => context.save());
+        if (context.model.dirty) await backUp(context);
         await context.revert();
       }
       // A closed notebook may still have its kernel.
@@ -89,17 +96,47 @@ export async function createPlugins(library) {
         const { content: reply } = await sessionContext.session.kernel.requestExecute({ code, store_history: false }).done;
         if (reply.status !== "ok") throw new Error(`The lesson's definitions weren't restored: ${reply.evalue}`);
       }
-      const first = content.widgets.findIndex((cell) => markOf(cell).exercise === goal);
-      content.activeCellIndex = Math.max(0, first - 1); // The task is above the exercise's first cell.
-      await content.scrollToItem(content.activeCellIndex, "start");
+      await showExercise(content, goal);
       followedAt = at;
+    }
+
+    // Keeps what was typed while a checkpoint from a terminal changed the file.
+    async function backUp({ path, model }) {
+      const { contents } = app.serviceManager;
+      const copy = `backups/${path.split("/").pop().replace(/\.ipynb$/, "")}.unsaved-${Date.now()}.ipynb`;
+      await contents.save("backups", { type: "directory" });
+      await contents.save(copy, { type: "notebook", format: "json", content: model.toJSON() });
+      Notification.info(`What you hadn't saved is in ${copy}.`, { autoClose: false });
+    }
+
+    async function showExercise(notebook, goal) {
+      const first = notebook.widgets.findIndex((cell) => markOf(cell).exercise === goal);
+      notebook.activeCellIndex = Math.max(0, first - 1); // The task is above the exercise's first cell.
+      await notebook.scrollToItem(notebook.activeCellIndex, "start");
+    }
+
+    async function openVisit() {
+      hasOpenedVisit = true;
+      await app.restored;
+      await request({ visit: true });
+      await app.commands.execute("docmanager:open", { path: state.teachersCopy });
+    }
+
+    // Opens the teacher's copy as it is now, beside the learner's own notebook and at the same cell.
+    async function openTeachersCopy() {
+      const activeId = app.shell.currentWidget?.content?.activeCell?.model.id;
+      const options = { mode: "split-right" };
+      const panel = await app.commands.execute("docmanager:open", { path: state.teachersCopy, options, kernelPreference: { shouldStart: false, shouldReuse: false } });
+      await Promise.all([panel.context.ready, panel.revealed]);
+      await panel.context.revert();
+      await panel.content.scrollToItem(Math.max(0, panel.content.widgets.findIndex(({ model }) => model.id === activeId)), "center");
     }
 
     // Returns the bar's text, and its buttons' actions by label.
     function chooseNotice() {
       const { offer, checkpoint } = state;
       if (state.isVisitor) {
-        return [`This is the JupyterLab of ${state.owner}, who can see that you are here. What you save or check counts as their work.`];
+        return [`This is the JupyterLab of ${state.owner}, who can see that you are here. You work in a copy of their notebook: save it to show them. What you run changes their clusters.`];
       }
       if (busyText) return [busyText];
       const going = (goal) => `Taking you to ${describe(goal)}. This can take a minute …`;
@@ -116,21 +153,27 @@ export async function createPlugins(library) {
         const decline = () => ((followedAt = checkpoint.at), render());
         return [`Your region is now at the start of ${describe(checkpoint.goal)}.`, { "Go there": follow, "Not now": decline }];
       }
-      return [state.moveError ? "" : (state.problem ?? "")];
+      if (state.problem && !state.moveError) return [state.problem];
+      if (state.teachersCopy && state.teachersCopy !== dismissedCopy) {
+        const open = () => whileBusy("", openTeachersCopy);
+        const dismiss = () => ((dismissedCopy = state.teachersCopy), render());
+        return ["Your teacher has a copy of your notebook. Yours stays as it is.", { "Show their copy": open, Dismiss: dismiss }];
+      }
+      return [""];
     }
 
     function render() {
       for (const { button } of panels.values()) {
         button.setHidden(state.help === undefined || state.isVisitor);
-        button.pressed = Boolean(state.help);
+        button.node.ariaPressed = String(Boolean(state.help));
       }
       const [notice, actions = {}] = chooseNotice();
       const text = [
-        state.hasVisitor && !state.isVisitor && "Your teacher has your JupyterLab open. What either of you saves appears for both.",
+        state.hasVisitor && !state.isVisitor && "Your teacher has your JupyterLab open.",
         state.help && !state.isVisitor && "Your teacher can see that you asked for help.",
         notice,
       ].filter(Boolean).join(" ");
-      const key = JSON.stringify([text, state.offer, state.checkpoint]);
+      const key = JSON.stringify([text, state.offer, state.checkpoint, state.teachersCopy]);
       if (key === rendered) return;
       rendered = key;
       const buttons = Object.entries(actions).map(([label, onclick], index) =>
@@ -144,7 +187,7 @@ export async function createPlugins(library) {
     async function poll() {
       try {
         await request();
-        if (state.hasVisitor && !isMoving) for (const { merge } of panels.values()) await merge();
+        if (state.isVisitor && !hasOpenedVisit) await whileBusy("", openVisit);
       } catch (error) {
         // Without the extension, the hub has no class service. Other errors pass, as when the hub restarts.
         if (error.response?.status === 404 && followedAt === undefined) return;
@@ -163,20 +206,16 @@ export async function createPlugins(library) {
     app.docRegistry.addWidgetExtension("Notebook", {
       createNew: (panel, context) => {
         context.ready.then(() => {
-          const button = new ToolbarButton({
+          const button = createToolbarButton(Widget, {
             label: "Ask for help",
-            tooltip: "Show your teacher your answer and its card",
-            pressedTooltip: "Withdraw your request for help",
+            tooltip: "Show your teacher your answer and its card. Click again to withdraw that",
             onClick: () => toggleHelp(panel).catch((error) => showErrorMessage("Your teacher wasn't told", error.message)),
           });
           panel.toolbar.insertAfter("save", "aurora-lab-help", button);
-          const merge = createMerger(context, app.serviceManager.contents);
-          const save = context.save.bind(context);
-          context.save = async () => {
-            if (state.wasVisited || state.checkpoint?.at > followedAt) await merge().catch(console.warn);
-            return save();
-          };
-          panels.set(panel, { button, merge });
+          panels.set(panel, { button });
+          panel.sessionContext.statusChanged.connect((_, status) => {
+            if (status === "autorestarting") request({ kernelDied: true }).catch(console.warn);
+          });
           panel.disposed.connect(() => panels.delete(panel));
           render();
         });
@@ -185,7 +224,7 @@ export async function createPlugins(library) {
     // The dashboard shows the saved answer. A passed check saves anyway.
     NotebookActions.executed.connect((_, { notebook, cell }) => {
       const context = notebook.parent?.context;
-      if (state.help !== undefined && markOf(cell).role === "check") context?.save().catch(console.warn);
+      if (state.help !== undefined && markOf(cell).role === "check" && context && isMine(context)) context.save().catch(console.warn);
     });
 
     bar.id = "aurora-lab-class";
@@ -199,49 +238,4 @@ export async function createPlugins(library) {
   }
 
   return [{ id: "aurora-lab:class", autoStart: true, activate }];
-}
-
-// Returns a function that takes what somebody else has saved into an open notebook, cell by cell. Without it, the next
-// save would offer only to overwrite their work, or to drop one's own.
-function createMerger(context, contents) {
-  const notebook = context.model.sharedModel;
-  const textOf = (cell) => [cell.source].flat().join("");
-  const read = (cells) => new Map(cells.map((cell) => [cell.id, textOf(cell)]));
-  const readOpen = () => new Map(notebook.cells.map((cell) => [cell.id, cell.getSource()]));
-  let base = readOpen(); // the cells as they were in the file when this tab last read or wrote it
-  let saving;
-  context.saveState.connect((_, step) => {
-    if (step === "completed") base = saving ?? base;
-    saving = step === "started" ? readOpen() : undefined;
-  });
-  const revert = context.revert.bind(context);
-  context.revert = () => revert().then(() => void (base = readOpen()));
-
-  return async () => {
-    const known = context.contentsModel;
-    if (saving || (await contents.get(context.path, { content: false, hash: true })).hash === known.hash) return;
-    const file = await contents.get(context.path, { type: "notebook", content: true, hash: true });
-    if (saving || context.contentsModel.hash !== known.hash) return;
-    let position = 0;
-    for (const saved of file.content.cells) {
-      const index = notebook.cells.findIndex(({ id }) => id === saved.id);
-      const [theirs, mine, before] = [textOf(saved), notebook.cells[index]?.getSource(), base.get(saved.id)];
-      if (index >= 0) position = index + 1;
-      if (theirs === before || theirs === mine) continue;
-      if (index < 0) {
-        notebook.insertCell(position++, saved);
-      } else if (mine === before) {
-        // The metadata says whether a checkpoint wrote the answer.
-        const cell = notebook.cells[index];
-        cell.setSource(theirs);
-        for (const [key, value] of Object.entries(saved.metadata)) cell.setMetadata(key, value);
-      } else {
-        const source = `This version of the cell above was saved in another tab:\n\n${theirs.replace(/^/gm, "    ")}`;
-        notebook.insertCell(position++, { cell_type: "markdown", source });
-      }
-    }
-    base = read(file.content.cells);
-    // JupyterLab has no public way to accept the file's version without reloading it.
-    context._updateContentsModel(file);
-  };
 }

@@ -62,7 +62,6 @@
   async function addButton(app, panel, context) {
     const about = context.model.getMetadata("aurora_lab") ?? {};
     if (!("lesson" in about || "night" in about)) return;
-    const { ToolbarButton } = await library("@jupyterlab/ui-components");
     const { Widget } = await library("@lumino/widgets");
 
     async function onClick() {
@@ -87,7 +86,7 @@
 
     const tooltip = "Preview your grade: saves this notebook, and runs it from the top as a grader would. Your clusters aren't touched.";
     // Further right, it would be folded away as soon as the cards take half of the window.
-    const button = new ToolbarButton({ label: "Points", tooltip, onClick, noFocusOnClick: true });
+    const button = (await toolbarButton).createToolbarButton(Widget, { label: "Points", tooltip, onClick });
     panel.toolbar.insertAfter("save", "aurora-lab-points", button);
   }
 
@@ -132,7 +131,7 @@
 
   // The console, in a panel beside the notebook. console_server.py serves it.
   async function createConsolePlugin() {
-    const [{ ILayoutRestorer }, { ICommandPalette, WidgetTracker }, { ILauncher }, { LabIcon, ToolbarButton }, { Widget }] =
+    const [{ ILayoutRestorer }, { ICommandPalette, WidgetTracker }, { ILauncher }, { LabIcon }, { Widget }] =
       await Promise.all(
         ["application", "apputils", "launcher", "ui-components"]
           .map((name) => `@jupyterlab/${name}`)
@@ -201,8 +200,8 @@
             const request = message.content.transient?.aurora_lab_console;
             if (request && !panel.isDisposed) open({ page: encodeURIComponent(request.page) });
           });
-          context.ready.then(() => {
-            const button = new ToolbarButton({ label: "Console", tooltip: CONSOLE_CAPTION, onClick: () => open({}) });
+          Promise.all([toolbarButton, context.ready]).then(([{ createToolbarButton }]) => {
+            const button = createToolbarButton(Widget, { label: "Console", tooltip: CONSOLE_CAPTION, onClick: () => open({}) });
             panel.toolbar.insertAfter("save", "aurora-lab-console", button);
           });
         },
@@ -262,6 +261,7 @@
   const coursePlugins = import(new URL("course_plugins.js", document.currentScript.src));
   const lessonFlow = import(new URL("lesson_flow.js", document.currentScript.src));
   const sideMap = import(new URL("side_map.js", document.currentScript.src));
+  const toolbarButton = import(new URL("toolbar_button.js", document.currentScript.src));
   const classPlugin = import(new URL("class_plugin.js", document.currentScript.src));
   window._JUPYTERLAB = window._JUPYTERLAB ?? {};
   window._JUPYTERLAB["aurora-lab"] = {

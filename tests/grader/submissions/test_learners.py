@@ -140,3 +140,11 @@ def test_two_spellings_of_a_name_are_one_learner_in_the_report(graded: GradedCla
     graded.submit("ann/b.ipynb", 2, "01")
     graded.grade()
     assert "not graded" not in graded.read_report("grades.md")
+
+
+def test_accounts_of_a_hub_stay_apart_however_similar_their_names(graded: GradedClass) -> None:
+    names = ["José", "Jose", "Ann Lee", "Ann-Lee", "Bo", "Bo."]
+    download = {f"{name}/aurora-lab/a.ipynb": scored_notebook(points) for points, name in enumerate(names, 1)}
+    graded.grade(paths=[graded.download(download)])
+    report = graded.read_report("grades.md")
+    assert all(f"| {name} | 00 | {points} of 6 |" in report for points, name in enumerate(names, 1)), report

@@ -21,6 +21,10 @@ from support.environment import environment_without
 from support.live.region import make_short_temp_folder
 
 TIMEOUT_SECONDS = 90
+RELOAD_IF_A_SCRIPT_IS_DROPPED = """
+addEventListener("error", ({ target }) => target instanceof HTMLScriptElement && location.reload(), true)
+"""
+"""Chromium drops requests when a network interface is added or removed, which containers do."""
 LOOPBACK_ONLY = "MAP * ~NOTFOUND, EXCLUDE 127.*, EXCLUDE localhost, EXCLUDE *.localhost"
 CHROMIUM_ARGUMENTS = [
     "--no-sandbox",

@@ -6,13 +6,12 @@ import json
 import os
 import re
 import signal
-import socket
 import subprocess
 import sys
 import urllib.error
 import urllib.parse
 import urllib.request
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from http.cookiejar import CookieJar
@@ -25,6 +24,7 @@ from aurora_lab.common.home import Home
 from aurora_lab.emulator.client import client
 from support import ROOT
 from support.course.jupyterlab import TIMEOUT_SECONDS, learner_environment
+from support.live.ports import reserve_port
 from support.temp_folders import temporary_server_folder
 from support.waiting import eventually
 
@@ -106,7 +106,11 @@ def sign_in(hub_url: str, name: str, password: str) -> HubUser:
     fields = {"username": name, "password": password, "_xsrf": match[1]}
     # The default redirect would start the learner's server. Leave that to `start_server`.
     form = urllib.parse.urlencode(fields).encode()
-    with browser.open(f"{hub_url}/hub/login?next=/hub/home", form, timeout=TIMEOUT_SECONDS) as page:
+    with browser.open(
+        f"{hub_url}/hub/login?next={urllib.parse.urlsplit(hub_url).path}/hub/home",
+        form,
+        timeout=TIMEOUT_SECONDS,
+    ) as page:
         home = page.read().decode()
     xsrf = re.search(r'xsrf_token: "([^"]+)"', home)
     user = re.search(r'user: ("[^"]+")', home)
@@ -126,6 +130,7 @@ class Hub:
     process: subprocess.Popen[bytes]
     url: str
     folder: Path
+    ports: Sequence[int]
 
     def home(self, name: str) -> Home:
         return Home(self.folder / "learners" / name / "region")
@@ -139,13 +144,15 @@ def start_hub(config: Path = WORKSHOP / "jupyterhub_config.py") -> Iterator[Hub]
 
 
 @contextmanager
-def run_hub(folder: Path, config: Path = WORKSHOP / "jupyterhub_config.py", port: int = 0) -> Iterator[Hub]:
-    """Like `start_hub`, in a folder that outlives it. With `port`, it has the address of an earlier run."""
-    with socket.socket() as first, socket.socket() as second, socket.socket() as third:
-        for probe in (first, second, third):
-            probe.bind(("127.0.0.1", 0))
-        public_port, hub_port, proxy_api_port = (probe.getsockname()[1] for probe in (first, second, third))
-    url = f"http://127.0.0.1:{port or public_port}"
+def run_hub(
+    folder: Path,
+    config: Path = WORKSHOP / "jupyterhub_config.py",
+    ports: Sequence[int] = (),
+    prefix: str = "",
+) -> Iterator[Hub]:
+    """Like `start_hub`, in a folder that outlives it. With `ports`, it has the addresses of an earlier run."""
+    public_port, hub_port, proxy_api_port = ports = ports or [reserve_port() for _ in range(3)]
+    url = f"http://127.0.0.1:{public_port}{prefix}"
     command = [sys.executable, "-m", "jupyterhub", "-f", str(config)]
     command += [f"--JupyterHub.bind_url={url}", f"--JupyterHub.hub_port={hub_port}"]
     command += [f"--ConfigurableHTTPProxy.api_url=http://127.0.0.1:{proxy_api_port}"]
@@ -163,7 +170,7 @@ def run_hub(folder: Path, config: Path = WORKSHOP / "jupyterhub_config.py", port
             return "JupyterHub is now running" in log_file.read_text()
 
         eventually(is_running, f"the hub starts; see {log_file}", TIMEOUT_SECONDS)
-        yield Hub(process, url, folder)
+        yield Hub(process, url, folder, ports)
     finally:
         process.send_signal(signal.SIGINT)
         try:

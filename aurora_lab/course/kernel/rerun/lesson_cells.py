@@ -20,11 +20,10 @@ from aurora_lab.course.formats.last_save import read_last_save
 from aurora_lab.course.formats.lesson_source import GIVEN
 from aurora_lab.course.formats.notebooks import Notebook
 from aurora_lab.course.kernel.notebook_name import VS_CODE_CELL_PREFIX
+from aurora_lab.course.lesson_notebooks import SINGLE_EXERCISE_TITLE
 from aurora_lab.course.records.run_journal import CellRun
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 
-SINGLE_EXERCISE_TITLE = "alone"
-"""The id of the first cell in a notebook that a command such as `aurora-lab 08.4` writes."""
 WRITTEN_FOLDER = re.compile(r"^%%writefile ([\w-]+)/", re.MULTILINE)
 SECTION_HEADING = re.compile(r"^## (.*)", re.MULTILINE)
 ONLY_LOOKS = re.compile(

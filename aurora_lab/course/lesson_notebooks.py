@@ -1,0 +1,136 @@
+"""Finds a learner's notebook of a lesson by its content, because learners rename, copy and move their files."""
+
+from __future__ import annotations
+
+import re
+from collections import deque
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import replace
+from functools import lru_cache
+from itertools import islice
+from pathlib import Path
+from typing import NamedTuple
+
+from aurora_lab.common.json_text import parse_json_object
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.cell_matching import detect_lesson
+from aurora_lab.course.formats.last_save import read_last_save
+from aurora_lab.course.places import Catalog, CatalogEntry, read_catalog, read_catalog_entry
+from aurora_lab.course.workspace import BACKUP_DIR, Workspace, unused_path
+
+MAX_ENTRIES = 5000
+"""How many files and folders are searched, from the top down."""
+SINGLE_EXERCISE_TITLE = "alone"
+"""The id of the first cell in a notebook that has only one exercise."""
+TEACHERS_COPY = re.compile(r"\.teacher(-\d+)?\.ipynb$")
+"""The name of a copy in which a teacher works during a visit."""
+
+
+class _Summary(NamedTuple):
+    lesson: str
+    """Its number. A file that is damaged, or lacks the lesson's metadata, has its name here."""
+    answers: frozenset[str]
+    has_own_work: bool
+    saved_at: int
+
+
+def list_notebooks(folder: Path) -> list[Path]:
+    """Return the learner's notebooks, without hidden ones, backups and a teacher's copies."""
+    return [
+        path
+        for path in islice(_walk(folder), MAX_ENTRIES)
+        if path.suffix == ".ipynb" and not TEACHERS_COPY.search(path.name) and path.is_file()
+    ]
+
+
+def find_notebooks(folder: Path, lessons: Catalog) -> dict[str, Path]:
+    """Return each lesson's notebook by its number: the one with the most answers, and of those the last saved.
+
+    Without any work, it is the copy under the lesson's own name, which may not exist.
+    """
+    summaries = {}
+    for path in list_notebooks(folder):
+        with suppress(OSError):
+            stat = path.stat()
+            summaries[path] = _summarize(path, folder, stat.st_mtime_ns, stat.st_size)
+    return {lesson.number: _choose(folder, lesson, summaries) for lesson in lessons}
+
+
+def find_notebook(folder: Path, lesson: CatalogEntry) -> Path:
+    return find_notebooks(folder, [lesson])[lesson.number]
+
+
+def read_learner_catalog(lessons: Path, folder: Path | None) -> list[CatalogEntry]:
+    """Like `read_catalog`, for a learner whose notebooks in `folder` may be renamed, or of an earlier edition.
+
+    An exercise that is optional in their copy stays so, and the order and the titles are those of their copy.
+    """
+    catalog = read_catalog(lessons)
+    if folder is None:
+        return catalog
+    paths = find_notebooks(folder, catalog)
+    return [_adapt(entry, paths[entry.number], folder) for entry in catalog]
+
+
+def _adapt(entry: CatalogEntry, path: Path, folder: Path) -> CatalogEntry:
+    if not path.is_file():
+        return entry
+    entry = replace(entry, own_notebook=path.relative_to(folder).as_posix())
+    own = read_catalog_entry(path, path.stat().st_mtime_ns)
+    # A later edition may have added optional exercises.
+    expected = [
+        name for name in entry.exercises if name in own.exercises or name not in entry.optional_exercises
+    ]
+    if sorted(own.exercises) != sorted(expected):
+        return entry
+    optional = entry.optional_exercises.intersection(expected) | own.optional_exercises
+    return replace(entry, exercises=own.exercises, optional_exercises=optional, titles=own.titles)
+
+
+def _choose(folder: Path, lesson: CatalogEntry, summaries: dict[Path, _Summary]) -> Path:
+    default = folder / lesson.path.name
+    copies = {
+        path: summary
+        for path, summary in summaries.items()
+        if summary.lesson in (lesson.number, default.name)
+    }
+    if not copies and default in summaries:  # It has another lesson.
+        return unused_path(folder, default.stem, default.suffix)
+    if len(copies) < 2:
+        return next(iter(copies), default)
+    blank = _summarize(lesson.path, folder, lesson.path.stat().st_mtime_ns, 0).answers
+
+    def rank(path: Path) -> tuple[int, ...]:
+        copy = copies[path]
+        return (len(copy.answers - blank), copy.saved_at) if copy.has_own_work else (-1, path == default)
+
+    return max(copies, key=rank)
+
+
+def _walk(top: Path) -> Iterator[Path]:
+    folders = deque([top])
+    while folders:
+        with suppress(OSError):
+            for path in sorted(folders.popleft().iterdir()):
+                if not path.name.startswith(".") and path != top / BACKUP_DIR:
+                    yield path
+                    if path.is_dir() and not path.is_symlink():
+                        folders.append(path)
+
+
+@lru_cache(1024)
+def _summarize(path: Path, folder: Path, saved_at: int, size: int) -> _Summary:
+    """The time and the size are the cache's key. Raises OSError."""
+    content = parse_json_object(read_last_save(path).content) if size <= notebooks.MAX_NOTEBOOK_BYTES else {}
+    try:
+        notebook = notebooks.from_cells(content)
+        is_single_exercise = any(cell.get("id") == SINGLE_EXERCISE_TITLE for cell in notebook.cells)
+        is_lesson = "lesson" in notebooks.lesson_metadata(notebook) and not is_single_exercise
+        lesson = detect_lesson(notebook) if is_lesson else path.name
+        answers = [
+            cell.source for cell in notebook.cells if notebooks.cell_mark(cell).get("role") == "answer"
+        ]
+        return _Summary(lesson, frozenset(answers), Workspace(folder).has_own_work(path), saved_at)
+    except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
+        return _Summary(path.name, frozenset(), True, 0)

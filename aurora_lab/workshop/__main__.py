@@ -1,0 +1,36 @@
+"""Runs the class service: `python -m aurora_lab.workshop FOLDER ADDRESS`. An empty address stands for all."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+import sys
+from importlib import import_module
+from pathlib import Path
+from urllib.parse import urlparse
+
+from tornado.httpserver import HTTPServer
+from tornado.web import Application
+
+MAX_BODY_BYTES = 20_000_000
+"""The limit for a notebook. Importing its definition would delay the first response."""
+PARENT_POLL_SECONDS = 0.2
+
+
+async def serve(folder: str, address: str) -> None:
+    hub_pid = os.getppid()
+    # JupyterHub 5 exits unless the service responds within ten seconds, so it says "not found" until it has loaded.
+    server = HTTPServer(Application(log_function=lambda _handler: None), max_body_size=MAX_BODY_BYTES)
+    server.listen(urlparse(os.environ["JUPYTERHUB_SERVICE_URL"]).port or 80, address, backlog=1024)
+    service = await asyncio.to_thread(import_module, "aurora_lab.workshop.service")
+    server.request_callback = await service.start(Path(folder), os.environ["JUPYTERHUB_SERVICE_PREFIX"])
+    # A hub that is killed can't stop its service, whose port the next hub needs.
+    while os.getppid() == hub_pid:
+        await asyncio.sleep(PARENT_POLL_SECONDS)
+
+
+if __name__ == "__main__":
+    # The hub stops its services with SIGINT. There is nothing to save, and Python would print a traceback.
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
+    asyncio.run(serve(*sys.argv[1:]))

@@ -1,0 +1,58 @@
+"""JupyterHub's own proxy, from conda-forge. It needs Node.js, which a teacher shouldn't have to install.
+
+`python -m aurora_lab.workshop.proxy` downloads it ahead of time.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+
+from jupyterhub.proxy import ConfigurableHTTPProxy  # type: ignore[import-untyped]
+
+from aurora_lab.emulator.runtime import package_cache
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.progress_bar import show_progress
+
+PROGRAM = "configurable-http-proxy"
+VERSION = "5.2.0"
+PYTHON_PORT = "configurable_http_proxy"
+"""The configuration files of release beaa3c71 run this module. It breaks the path of a name with an `@`."""
+
+
+class DownloadedProxy(ConfigurableHTTPProxy):  # type: ignore[misc]
+    """Runs the downloaded proxy, unless the configuration has a command of its own."""
+
+    command: list[str]
+
+    async def start(self) -> None:
+        if self.command == [PROGRAM] or PYTHON_PORT in "".join(self.command):
+            try:
+                self.command = await asyncio.to_thread(ensure_proxy)
+            except (RuntimeUnavailableError, OSError) as error:
+                advice = "To use an installed one, set c.ConfigurableHTTPProxy.command to its full path."
+                raise RuntimeError(f"{PROGRAM} can't be downloaded: {error} {advice}") from None
+        await super().start()
+
+
+def ensure_proxy() -> list[str]:
+    """Return the proxy's command. Raises RuntimeUnavailableError and OSError."""
+    package = f"{PROGRAM}-{VERSION}"
+    folders = [
+        package_cache.install_path(cache, package)
+        for cache in (package_cache.cache_folder(), package_cache.SHARED_CACHE)
+    ]
+    if not any(folder.is_dir() for folder in folders):
+        target = folders[0]
+        with package_cache.install_lock(target), show_progress(target.parent, "", sys.stderr):
+            if not target.is_dir():
+                with package_cache.staging_folder(target) as staging:
+                    package_cache.install_conda_packages([f"{PROGRAM}={VERSION}"], staging, target)
+                    package_cache.make_world_readable(staging / "tree")
+                    (staging / "tree").rename(target)
+    programs = next(folder for folder in folders if folder.is_dir()) / "bin"
+    return [str(programs / "node"), str(programs / PROGRAM)]
+
+
+if __name__ == "__main__":
+    ensure_proxy()
