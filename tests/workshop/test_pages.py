@@ -73,7 +73,7 @@ def test_page_answers_the_four_questions_and_is_accessible(dashboard, open_page)
         "#ready-count": "of 30 have finished 03",
         "#where": "29 in lesson 03 · 1 in lesson 02",
         "#work": "Missing: Chloé Abara (01)",
-        "#head": "30 solved",
+        "#head": "29 of 30",
     }.items():
         expect(dashboard.locator(selector)).to_contain_text(text)
     assert list_names(dashboard)[:2] == ["Ada Abara", "Ben Abara"]

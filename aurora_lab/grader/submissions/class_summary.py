@@ -119,7 +119,7 @@ def _format_mark(learner: Learner, assignment: Assignment) -> str:
 
 def _summarize(results: Sequence[Result]) -> MissedExercise:
     failed = [result for result in results if not result.passed]
-    wrong = [result for result in failed if result.answered and result.name != BY_CHECKPOINT]
+    wrong = [result for result in failed if result.answered]
     name, count = next(iter(Counter(result.name for result in wrong).most_common(1)), ("", 0))
     mistake = next((result.explanation or result.seen for result in wrong if result.name == name), "")
     return MissedExercise(

@@ -48,7 +48,9 @@ function renderPrediction(state, id) {
 /** @param {RoomState} state */
 function render(state) {
   setText("title", state.lesson);
-  const ids = Object.keys(state.solved);
+  const ids = Object.keys(state.solved).filter(
+    (id) => !state.about[id].extra || state.solved[id] || state.predictions[id],
+  );
   // Unless one was clicked, show the last exercise for which half of the class has made a prediction.
   const reached = ids.findLast((id) => state.predictions[id] && 2 * countVotes(state, id) >= state.learners);
   const selected = ids.includes(clicked) ? clicked : (reached ?? "");

@@ -4,7 +4,8 @@ import { byId, element, setText, update } from "./dom.js";
 
 /** @import { ClassState, Learner } from "./api.js" */
 
-const MAX_NAMES = 6;
+const MAX_BADGES = 3;
+const MAX_NAMES = 4;
 
 /** Returns why a learner needs the teacher, or nothing. A lower rank is more urgent. @param {Learner} learner */
 export function findNeed(learner) {
@@ -38,7 +39,7 @@ function renderNeeds(learners) {
   const needy = learners.filter(findNeed).sort(compareByNeed);
   const figure = `${needy.length} learner${needy.length > 1 ? "s" : ""}`;
   setFigure("needs-count", needy.length ? figure : "Nobody", needy.length ? "bad" : "");
-  const badges = needy.slice(0, MAX_NAMES).map((learner) => {
+  const badges = needy.slice(0, MAX_BADGES).map((learner) => {
     const need = findNeed(learner);
     const badge = element("button", `badge ${need?.tone}`, `${learner.label} ${need?.label}`);
     badge.dataset.learner = learner.name;

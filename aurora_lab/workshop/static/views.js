@@ -10,21 +10,23 @@ import { element, incomeChart, meter, withoutBackticks } from "./dom.js";
 /** @param {ClassState} state @returns {View} */
 export function lessonView(state) {
   const hasShifts = state.learners.some(({ night }) => night);
-  const isOptional = (/** @type {string} */ id) => Number(state.about[id].extra);
-  const ids = state.exercises.toSorted((first, second) => isOptional(first) - isOptional(second));
+  const core = state.exercises.filter((id) => !state.about[id].extra);
+  const optional = state.exercises.filter((id) => state.about[id].extra);
   return {
     title: state.lesson,
     legend:
       "✓ solved · ✗3 three failed checks · → filled in by a move · Red rows have asked for help. " +
       "Yellow ones had five failed checks or hints, or no attempt for ten minutes while the class worked.",
     headings: [
-      ...ids.map((id) => exerciseHeading(state, id)),
-      element("th", "text-column", "Right now"),
+      ...core.map((id) => exerciseHeading(state, id)),
+      element("th", "optional-column", "Optional"),
+      element("th", "status-column", "Right now"),
       element("th", "time-column", "Last active"),
       ...(hasShifts ? [element("th", "text-column", "Income per minute")] : []),
     ],
     cells: (learner) => [
-      ...ids.map((id) => attemptsCell(learner.tries[id])),
+      ...core.map((id) => attemptsCell(learner.tries[id])),
+      optionalCell(learner, optional),
       statusCell(learner, state.lesson.slice(0, 2)),
       activityCell(learner),
       ...(hasShifts ? [shiftCell(learner)] : []),
@@ -38,7 +40,7 @@ export function dayView({ learners }, lessons) {
   const headings = begun.map(({ number, title }) => {
     const done = learners.filter(({ day }) => day[number]?.done).length;
     const lines = [element("div", "strong", `${number} ${title}`), meter(done, learners.length)];
-    return element("th", "text-column", ...lines, element("div", "", `${done} of ${learners.length} finished`));
+    return element("th", "", ...lines, element("div", "", `${done} of ${learners.length} finished`));
   });
   return {
     title: "The whole day",
@@ -54,7 +56,7 @@ export function dayView({ learners }, lessons) {
 
 /** @param {ClassState} state @param {string} id */
 function exerciseHeading({ about, learners }, id) {
-  const { title, extra } = about[id];
+  const { title } = about[id];
   const attempts = learners.flatMap(({ tries }) => tries[id] ?? []);
   const solved = attempts.filter(({ passed }) => passed).length;
   /** @type {Map<string, number>} */
@@ -64,14 +66,22 @@ function exerciseHeading({ about, learners }, id) {
   const common = mistake ? `${count} × ${mistake.replaceAll("-", " ")}` : "";
   const heading = element(
     "th",
-    extra ? "optional-column" : "core-column",
-    element("div", extra ? "" : "strong", extra ? id : `${id} ${title}`),
+    "",
+    element("div", "strong title", `${id} ${title}`),
     meter(solved, learners.length),
-    element("div", "", extra ? `${solved} ✓` : `${solved} of ${learners.length} solved`),
-    element("div", extra ? "" : "wrong", extra ? "optional" : common),
+    element("div", "", `${solved} of ${learners.length}`),
+    element("div", "wrong", common),
   );
   heading.title = `${id} ${title}${common && `. Most common mistake: ${common}`}`;
   return heading;
+}
+
+/** @param {Learner} learner @param {string[]} ids */
+function optionalCell({ tries }, ids) {
+  const solved = ids.filter((id) => tries[id]?.passed);
+  const cell = element("td", "idle", solved.length ? `${solved.length} of ${ids.length}` : "·");
+  cell.title = solved.join(", ");
+  return cell;
 }
 
 /** @param {Attempts | undefined} attempts */
@@ -93,7 +103,7 @@ function statusCell(learner, lesson) {
       ? `on the way to ${learner.movingTo}`
       : learner.offer && `hasn't gone to ${learner.offer.goal} yet`,
   ].flatMap((note) => (note ? [element("b", "", note)] : []));
-  let text = last && !last.passed ? withoutBackticks(last.seen) : "";
+  let text = last?.seen && !last.passed ? `${learner.at}: ${withoutBackticks(last.seen)}` : "";
   if (learner.in && learner.in !== lesson) text = `in lesson ${learner.in}`;
   const cell = element("td", "", ...notes, learner.done ? element("span", "right", "finished") : text);
   cell.title = [...cell.childNodes].map((node) => node.textContent).join("\n");

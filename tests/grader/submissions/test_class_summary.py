@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.grader.items import BY_CHECKPOINT
-from aurora_lab.grader.submissions.class_summary import _summarize
 from support.grader.graded_class import GradedClass, make_results
 
 
@@ -60,7 +59,12 @@ def test_file_in_two_downloads_counts_once(graded_class: GradedClass) -> None:
     assert "Most missed: 00.6 A title (1 of 2)." in graded_class.grade().output
 
 
-def test_filled_in_answer_is_not_answered_and_no_common_mistake() -> None:
-    result = make_results("00", 0, answer="x = 1")[0]
-    missed = _summarize([result, *[replace(result, name=BY_CHECKPOINT, explanation="Filled in.")] * 2])
-    assert (missed.wrong, missed.unanswered, missed.common_mistake) == (1, 2, "1×: why")
+def test_filled_in_answer_is_not_missed(graded_class: GradedClass, monkeypatch) -> None:
+    def make_filled_in(*arguments, **options):
+        *others, last = make_results(*arguments, **options)
+        return [*others, replace(last, name=BY_CHECKPOINT)]
+
+    monkeypatch.setattr("support.grader.graded_class.make_results", make_filled_in)
+    for name in ("ann", "bo"):
+        graded_class.submit(f"{name}/work.ipynb", 4)
+    assert "Most missed: 00.5 A title (2 of 2). " in graded_class.grade().output
