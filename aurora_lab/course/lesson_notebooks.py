@@ -73,6 +73,25 @@ def read_learner_catalog(lessons: Path, folder: Path | None) -> list[CatalogEntr
     return [_adapt(entry, paths[entry.number], folder) for entry in catalog]
 
 
+def count_answers(content: bytes, lesson: CatalogEntry) -> int:
+    """Count the answer cells of a saved notebook that differ from the lesson's. A damaged one has none."""
+    with suppress(ValueError, RecursionError):
+        return len(
+            _read_answers(notebooks.from_cells(parse_json_object(content))) - _read_blank_answers(lesson)
+        )
+    return 0
+
+
+def _read_answers(notebook: notebooks.Notebook) -> frozenset[str]:
+    return frozenset(
+        cell.source for cell in notebook.cells if notebooks.cell_mark(cell).get("role") == "answer"
+    )
+
+
+def _read_blank_answers(lesson: CatalogEntry) -> frozenset[str]:
+    return _summarize(lesson.path, lesson.path.parent, lesson.path.stat().st_mtime_ns, 0).answers
+
+
 def _adapt(entry: CatalogEntry, path: Path, folder: Path) -> CatalogEntry:
     if not path.is_file():
         return entry
@@ -99,7 +118,7 @@ def _choose(folder: Path, lesson: CatalogEntry, summaries: dict[Path, _Summary])
         return unused_path(folder, default.stem, default.suffix)
     if len(copies) < 2:
         return next(iter(copies), default)
-    blank = _summarize(lesson.path, folder, lesson.path.stat().st_mtime_ns, 0).answers
+    blank = _read_blank_answers(lesson)
 
     def rank(path: Path) -> tuple[int, ...]:
         copy = copies[path]
@@ -128,9 +147,6 @@ def _summarize(path: Path, folder: Path, saved_at: int, size: int) -> _Summary:
         is_single_exercise = any(cell.get("id") == SINGLE_EXERCISE_TITLE for cell in notebook.cells)
         is_lesson = "lesson" in notebooks.lesson_metadata(notebook) and not is_single_exercise
         lesson = detect_lesson(notebook) if is_lesson else path.name
-        answers = [
-            cell.source for cell in notebook.cells if notebooks.cell_mark(cell).get("role") == "answer"
-        ]
-        return _Summary(lesson, frozenset(answers), Workspace(folder).has_own_work(path), saved_at)
+        return _Summary(lesson, _read_answers(notebook), Workspace(folder).has_own_work(path), saved_at)
     except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
         return _Summary(path.name, frozenset(), True, 0)

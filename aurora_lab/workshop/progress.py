@@ -142,8 +142,8 @@ class LearnerStatus:
 def learner_homes(folder: Path) -> dict[str, Home]:
     """Return each learner's home by name. Raise NoClassError if there are none."""
     others = [TEACHER_USER]
-    with suppress(OSError):
-        state = parse_json_object((folder.parent / STATE_FILE).read_bytes())
+    if folder.name in ("learners", "reports") and (path := folder.with_name(STATE_FILE)).is_file():
+        state = parse_json_object(path.read_bytes())
         others += [*state.get("teachers", ()), *state.get("deleted", ())]
     by_name = {name: home for name, home in list_homes(folder).items() if name not in others}
     if not by_name:

@@ -271,7 +271,7 @@ class ActionHandler(TeacherHandler):
         elif action == "helped":
             self.store.set_help(name, "")
         elif action == "withdraw":
-            self.store.withdraw_move(name)
+            self.store.withdraw_move(name, body.get("at"))
         elif action == "restart":
             await hub_api.restart_server(name)
         elif any(body.get("goal") in (entry.number, *entry.exercises) for entry in self.catalog):

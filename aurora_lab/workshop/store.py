@@ -29,7 +29,7 @@ from aurora_lab.common.learner_folders import (
     record_typed_name,
 )
 from aurora_lab.common.type_aliases import Document
-from aurora_lab.course.lesson_notebooks import find_notebooks
+from aurora_lab.course.lesson_notebooks import count_answers, find_notebooks
 from aurora_lab.course.places import Catalog, CatalogEntry, CourseError
 from aurora_lab.course.records.checkpoint_record import read_checkpoint
 from aurora_lab.course.workspace import Workspace
@@ -110,7 +110,7 @@ class ClassStore:
         self._teachers: list[str] = state.get("teachers", [TEACHER_USER])
         self._deleted: list[str] = state.get("deleted", [])
         self._learners: dict[str, _Learner] = defaultdict(_Learner)
-        self._lesson_files = {entry.path.name for entry in catalog}
+        self._lesson_files = {entry.path.name: entry for entry in catalog}
 
     def homes(self, *, with_deleted: bool = False) -> dict[str, Home]:
         """A deleted account has left the class, but its work stays."""
@@ -148,7 +148,7 @@ class ClassStore:
         for name, home in list_homes(self.folder).items():
             if {
                 path.name for path in (self.folder / name / WORKSPACE_FOLDER_NAME).glob("*")
-            } - self._lesson_files:
+            } - self._lesson_files.keys():
                 for number, path in find_notebooks(
                     home.folder.with_name(WORKSPACE_FOLDER_NAME), self.catalog
                 ).items():
@@ -198,10 +198,25 @@ class ClassStore:
         if path.suffix == ".txt":
             content = b"".join(line for line in content.splitlines(True) if len(line) <= MAX_PROGRESS_LINE)
         path.parent.mkdir(parents=True, exist_ok=True)
+        if is_lesson and path.exists() and len(content) < path.stat().st_size:
+            self._keep_if_fuller(path, content)
         write_atomically(path, content)
         # An age, unlike a time, doesn't depend on the learner's clock.
         modified = time.time() - min(max(0, age_seconds), 1e9)
         os.utime(path, (modified, modified))
+
+    def _keep_if_fuller(self, path: Path, replacement: bytes) -> None:
+        """Keep the version with the most answers, too, as when a learner has deleted a notebook and begun again."""
+        lesson = self._lesson_files[path.name]
+        kept = path.with_name(f"{lesson.number}-earlier.ipynb")
+        content = path.read_bytes()
+        count = count_answers(content, lesson)
+        if count > count_answers(replacement, lesson) and (
+            not kept.exists() or count >= count_answers(kept.read_bytes(), lesson)
+        ):
+            modified = path.stat().st_mtime
+            write_atomically(kept, content)
+            os.utime(kept, (modified, modified))
 
     def check_in(self, name: str, report: Document) -> Document:
         """Record that a learner's server is running, and return the teacher's instructions."""
@@ -228,9 +243,9 @@ class ClassStore:
         self._moves[name].append({"at": time.time(), "goal": goal})
         self._save()
 
-    def withdraw_move(self, name: str) -> None:
-        """End the offer of the latest move. Those who have followed it stay where they are."""
-        del self._moves[name][-1:]
+    def withdraw_move(self, name: str, made_at: object) -> None:
+        """End the offer of a move. Those who have followed it stay where they are."""
+        self._moves[name] = [move for move in self._moves[name] if move["at"] != made_at]
         self._save()
 
     def find_class_move(self) -> Document | None:

@@ -10,6 +10,7 @@ import shutil
 import socket
 import subprocess
 import time
+from pathlib import Path
 from zipfile import ZipFile
 
 import pytest
@@ -396,7 +397,7 @@ def test_deleted_account_and_teachers_leave_the_class_but_work_is_kept(service, 
 def test_withdrawn_move_is_no_longer_offered_and_hands_out_nothing(ann):
     call("teacher", "move", {"goal": "03.2"})
     assert json.loads(call("ann", "learner/position")) == {"lesson": "03"}
-    call("teacher", "withdraw", {})
+    call("teacher", "withdraw", {"at": ann.report()["offer"]["at"]})
     assert (ann.report()["offer"], json.loads(call("ann", "learner/position"))) == (None, {"lesson": "00"})
     edition = find_places().edition
     with pytest.raises(RefusedError, match="hasn't handed out"):
@@ -426,3 +427,14 @@ def test_teacher_sees_a_kernels_death_and_its_cause_only_if_linux_counted_it(
     monkeypatch.setattr("aurora_lab.workshop.reporter.count_oom_kills", lambda: before + kills)
     ann.reporter.record_kernel_death()
     assert message in ann.report()["problem"] == dashboard()["ann"]["problem"]
+
+
+def test_new_start_in_a_fresh_notebook_does_not_replace_the_last_copy_of_the_answers(ann):
+    ann.answer()
+    ann.notebook.write_text(ann.notebook.read_text() + " " * 100)
+    ann.report()
+    solved = ann.notebook.read_bytes()
+    ann.notebook.write_text(Path(ann.original).read_text().replace("Start here", "Start over"))
+    ann.report()
+    assert call("teacher", "notebook/ann/00") == ann.notebook.read_bytes()
+    assert collect()[f"ann/aurora-lab/{NOTEBOOK}"] == solved

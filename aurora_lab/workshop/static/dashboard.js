@@ -99,10 +99,12 @@ onClassAction("move", async (current) => {
     storeChoice();
   }
 });
-onClassAction("withdraw", () => request("withdraw", {}));
+onClassAction("withdraw", (current) => request("withdraw", { at: current.move?.at }));
 onClassAction("readmit", readmitByName);
 onLearnerAction("move-one", (learner, current) => move(lessons, proposeCatchingUp(current), [learner], learner));
-onLearnerAction("withdraw-one", ({ name }) => request("withdraw", { name }).then(() => "Their move is withdrawn."));
+onLearnerAction("withdraw-one", ({ name, offer }) =>
+  request("withdraw", { name, at: offer?.at }).then(() => "Their move is withdrawn."),
+);
 onLearnerAction("helped", ({ name }) => request("helped", { name }).then(() => "They are marked as helped."));
 onLearnerAction("code", ({ name }) => readmit(name));
 onLearnerAction("restart", restart);

@@ -15,8 +15,8 @@ export function lessonView(state) {
   return {
     title: state.lesson,
     legend:
-      "✓ solved · ✗3 three failed checks · → filled in by a move · Red rows have asked for help. " +
-      "Yellow ones had five failed checks or hints, or no attempt for ten minutes while the class worked.",
+      "✓ solved · ✗3 three failed checks · → skipped by a move, which filled in the solution · " +
+      "Yellow: five failed checks or hints, ten idle minutes while the class worked, or a problem",
     headings: [
       ...core.map((id) => exerciseHeading(state, id)),
       element("th", "optional-column", "Optional"),
@@ -27,7 +27,7 @@ export function lessonView(state) {
     cells: (learner) => [
       ...core.map((id) => attemptsCell(learner.tries[id])),
       optionalCell(learner, optional),
-      statusCell(learner, state.lesson.slice(0, 2)),
+      statusCell(learner, state.lesson.slice(0, 2), core),
       activityCell(learner),
       ...(hasShifts ? [shiftCell(learner)] : []),
     ],
@@ -45,7 +45,7 @@ export function dayView({ learners }, lessons) {
   return {
     title: "The whole day",
     legend:
-      "2 of 3: core exercises solved · ✓ finished · ▸ is in this lesson now · collected: the hub has the notebook",
+      "2 of 3: core exercises solved · ✓ finished · ▸ is in this lesson now · collected: you can download their notebook",
     headings: [...headings, element("th", "time-column", "Last active")],
     cells: (learner) => [
       ...begun.map((lesson) => countsCell(learner.day[lesson.number], lesson, learner.in === lesson.number)),
@@ -63,7 +63,7 @@ function exerciseHeading({ about, learners }, id) {
   const mistakes = new Map();
   for (const { mistake } of attempts) if (mistake) mistakes.set(mistake, (mistakes.get(mistake) ?? 0) + 1);
   const [mistake, count] = [...mistakes].sort(([, first], [, second]) => second - first)[0] ?? [];
-  const common = mistake ? `${count} × ${mistake.replaceAll("-", " ")}` : "";
+  const common = mistake ? `${count} had “${mistake.replaceAll("-", " ")}”` : "";
   const heading = element(
     "th",
     "",
@@ -93,8 +93,8 @@ function attemptsCell(attempts) {
   return element("td", "idle", hints || "·");
 }
 
-/** @param {Learner} learner @param {string} lesson */
-function statusCell(learner, lesson) {
+/** @param {Learner} learner @param {string} lesson @param {string[]} core */
+function statusCell(learner, lesson, core) {
   const last = learner.tries[learner.at];
   const notes = [
     learner.help && `asks for help with ${learner.help}`,
@@ -104,6 +104,8 @@ function statusCell(learner, lesson) {
       : learner.offer && `hasn't gone to ${learner.offer.goal} yet`,
   ].flatMap((note) => (note ? [element("b", "", note)] : []));
   let text = last?.seen && !last.passed ? `${learner.at}: ${withoutBackticks(last.seen)}` : "";
+  const open = core.find((id) => !learner.tries[id]?.passed && !learner.tries[id]?.filled);
+  if (!text && open) text = `next is ${open}`;
   if (learner.in && learner.in !== lesson) text = `in lesson ${learner.in}`;
   const cell = element("td", "", ...notes, learner.done ? element("span", "right", "finished") : text);
   cell.title = [...cell.childNodes].map((node) => node.textContent).join("\n");

@@ -214,7 +214,9 @@ def test_no_slide_is_cut_off_and_keys_turn_skip_and_reveal(tmp_path: Path) -> No
             assert not page.evaluate(
                 "slides.filter((each) => each.scrollHeight > each.clientHeight).length"
             ), slides
-            tops = "slides.filter((each) => !each.querySelector('h1')).map((each) => each.children[0].offsetTop)"
+            tops = (
+                "slides.filter((each) => !each.querySelector('h1')).map((each) => each.children[0].offsetTop)"
+            )
             assert len(set(page.evaluate(tops))) == 1, slides
         page.keyboard.press("ArrowRight")
         page.wait_for_function("scrollY === innerHeight")
