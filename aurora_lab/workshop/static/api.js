@@ -59,7 +59,8 @@ export async function request(route, body) {
   const headers = { "X-XSRFToken": document.querySelector("meta[name=xsrf-token]")?.getAttribute("content") ?? "" };
   const init = body ? { method: "POST", body: JSON.stringify(body) } : {};
   const response = await fetch(route, { headers, ...init }).catch(() => undefined);
-  if (response?.redirected) throw new Error("You are signed out. Reload this page.");
+  if (response?.redirected && !response.url.includes("/services/class/"))
+    throw new Error("You are signed out. Reload this page.");
   const content = await response?.json().catch(() => undefined);
   if (!response?.ok) throw new Error(content?.error ?? NO_RESPONSE);
   return content;
