@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from contextlib import suppress
 from pathlib import Path
 
@@ -12,6 +13,8 @@ HOME_FOLDER_NAME = "region"
 """The name of the region's home inside a learner's folder."""
 TEACHER_USER = "teacher"
 """The JupyterHub user who isn't a learner."""
+TEACHERS_COPY = re.compile(r"\.teacher(-\d+)?\.ipynb$")
+"""The name of a copy in which a teacher works during a visit."""
 TYPED_NAME_FILE = "name.txt"
 """In a learner's folder: the name as typed, which JupyterHub converts to lowercase."""
 

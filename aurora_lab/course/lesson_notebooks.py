@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections import deque
 from collections.abc import Iterator
 from contextlib import suppress
@@ -13,6 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from aurora_lab.common.json_text import parse_json_object
+from aurora_lab.common.learner_folders import TEACHERS_COPY
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.cell_matching import detect_lesson
 from aurora_lab.course.formats.last_save import read_last_save
@@ -23,8 +23,6 @@ MAX_ENTRIES = 5000
 """How many files and folders are searched, from the top down."""
 SINGLE_EXERCISE_TITLE = "alone"
 """The id of the first cell in a notebook that has only one exercise."""
-TEACHERS_COPY = re.compile(r"\.teacher(-\d+)?\.ipynb$")
-"""The name of a copy in which a teacher works during a visit."""
 
 
 class _Summary(NamedTuple):

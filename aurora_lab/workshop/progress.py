@@ -139,12 +139,13 @@ class LearnerStatus:
         return struggles or (self.inactive_seconds > STUCK_SECONDS and self.has_class_moved_on)
 
 
-def learner_homes(folder: Path) -> dict[str, Home]:
+def learner_homes(folder: Path, *, with_deleted: bool = False) -> dict[str, Home]:
     """Return each learner's home by name. Raise NoClassError if there are none."""
     others = [TEACHER_USER]
     if folder.name in ("learners", "reports") and (path := folder.with_name(STATE_FILE)).is_file():
         state = parse_json_object(path.read_bytes())
-        others += [*state.get("teachers", ()), *state.get("deleted", ())]
+        others += state.get("teachers", ())
+        others += () if with_deleted else state.get("deleted", ())
     by_name = {name: home for name, home in list_homes(folder).items() if name not in others}
     if not by_name:
         raise NoClassError(

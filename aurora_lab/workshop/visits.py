@@ -12,8 +12,8 @@ from typing import Any
 from jupyter_server.auth import Authorizer
 from tornado.web import HTTPError
 
+from aurora_lab.common.learner_folders import TEACHERS_COPY
 from aurora_lab.course.formats import notebooks
-from aurora_lab.course.lesson_notebooks import TEACHERS_COPY
 from aurora_lab.course.workspace import unused_path
 
 NOT_YOUR_FILE = "This is the learner's own file. To change something, use your copy of their notebook."

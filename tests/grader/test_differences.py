@@ -132,7 +132,7 @@ def test_learners_table_has_a_row_for_each_difference():
 )
 def test_failed_answer_names_the_difference_that_it_met(grading, answer, note):
     (result,) = grading.grade(answer)
-    assert (note in result["note"], result["note"].count("Unlike your notebook")) == (True, 1)
+    assert (note in result["note"], result["note"].lower().count("the grader ")) == (True, 1)
 
 
 def test_ordinary_mistake_names_no_difference():

@@ -391,6 +391,7 @@ def test_deleted_account_and_teachers_leave_the_class_but_work_is_kept(service, 
     service.restart()
     assert list(dashboard()) == ["lesson", "ann"]
     assert list(learner_homes(service.folder / "reports")) == ["ann"]
+    assert list(learner_homes(service.folder / "reports", with_deleted=True)) == ["ann", "bo"]
     assert list(collect()) == [f"{name}/aurora-lab/{NOTEBOOK}" for name in ("ann", "bo")]
 
 

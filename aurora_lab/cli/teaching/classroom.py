@@ -117,13 +117,12 @@ def class_command(
         if hub:
             learners_folder = Path(click.get_current_context().with_resource(tempfile.TemporaryDirectory()))
             _download_records(hub, learners_folder)
-        homes = learner_homes(learners_folder)
         if archive:
-            _collect_notebooks(archive, hub, homes)
+            _collect_notebooks(archive, hub, learner_homes(learners_folder, with_deleted=True))
         if file:
-            _write_attendance_csv(file, homes, lesson)
+            _write_attendance_csv(file, learner_homes(learners_folder), lesson)
         if goal:
-            _checkpoint_all(learners_folder, list(homes), goal, yes=yes)
+            _checkpoint_all(learners_folder, list(learner_homes(learners_folder)), goal, yes=yes)
         if not (archive or file or goal):
             _show_class(learners_folder, hub, lesson, exercise, once=once)
     except NoClassError as error:

@@ -33,7 +33,7 @@ export function renderPanel(state, lessons) {
   const learner = state.learners.find(({ name }) => name === shownName);
   if (!dialog.open || !learner) return;
   setText("who", learner.label);
-  update(byId("health"), [describeHealth(learner), element("span", "idle", ` Last active: ${learner.activity}`)]);
+  update(byId("health"), [describeHealth(learner), element("span", "idle", ` Activity: ${learner.activity}`)]);
   setText("trouble", learner.problem);
   byId("trouble").hidden = !learner.problem;
   byId("helped").hidden = !learner.help;

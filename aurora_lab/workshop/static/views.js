@@ -21,7 +21,7 @@ export function lessonView(state) {
       ...core.map((id) => exerciseHeading(state, id)),
       element("th", "optional-column", "Optional"),
       element("th", "status-column", "Right now"),
-      element("th", "time-column", "Last active"),
+      element("th", "time-column", "Activity"),
       ...(hasShifts ? [element("th", "text-column", "Income per minute")] : []),
     ],
     cells: (learner) => [
@@ -46,7 +46,7 @@ export function dayView({ learners }, lessons) {
     title: "The whole day",
     legend:
       "2 of 3: core exercises solved · ✓ finished · ▸ is in this lesson now · collected: you can download their notebook",
-    headings: [...headings, element("th", "time-column", "Last active")],
+    headings: [...headings, element("th", "time-column", "Activity")],
     cells: (learner) => [
       ...begun.map((lesson) => countsCell(learner.day[lesson.number], lesson, learner.in === lesson.number)),
       activityCell(learner),

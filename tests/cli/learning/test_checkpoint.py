@@ -86,8 +86,8 @@ def test_exercise_gets_the_earlier_solutions_in_the_region_and_the_notebook(
     assert read_answers(workspace / FILE_NAME) == ["answer_1 = 1", "answer_2 = 2", "answer_3 = ..."]
     assert backup.read_text(encoding="utf-8") == build_lesson({})
     assert LessonRecord(home, "93").entries() == {
-        "93.1": {"evidence": {"answer_1": None}},
-        "93.2": {"evidence": {"answer_2": None}},
+        "93.1": {"evidence": {"answer_1": None}, "filled_in": True},
+        "93.2": {"evidence": {"answer_2": None}, "filled_in": True},
     }
 
 

@@ -155,7 +155,7 @@ def test_workshop_folders_yield_learner_notebooks_and_ignore_region_data(tmp_pat
     path_lists = ([tmp_path], [learners], sorted(learners.glob("*/aurora-lab/05_*.ipynb")))
     for paths in path_lists:
         collected = collect_submissions(paths, tmp_path)
-        assert identify_submitters(collected.files) == [Submitter("ann"), Submitter("bo")]
+        assert identify_submitters(collected.files) == [Submitter("ann", "ann"), Submitter("bo", "bo")]
         assert not collected.skipped_files
 
 
