@@ -7,7 +7,9 @@ from __future__ import annotations
 
 import asyncio
 import sys
+from pathlib import Path
 
+import psutil
 from jupyterhub.proxy import ConfigurableHTTPProxy  # type: ignore[import-untyped]
 
 from aurora_lab.emulator.runtime import package_cache
@@ -32,7 +34,21 @@ class DownloadedProxy(ConfigurableHTTPProxy):  # type: ignore[misc]
             except (RuntimeUnavailableError, OSError) as error:
                 advice = "To use an installed one, set c.ConfigurableHTTPProxy.command to its full path."
                 raise RuntimeError(f"{PROGRAM} can't be downloaded: {error} {advice}") from None
+        remove_stale_pid_file(Path(self.pid_file))
         await super().start()
+
+
+def remove_stale_pid_file(path: Path) -> None:
+    """JupyterHub kills whatever has that pid. After a reboot, or in a restarted container, it may be the hub itself."""
+    try:
+        # The hub passes this option to any proxy that it starts.
+        is_proxy = "--error-target" in psutil.Process(int(path.read_text())).cmdline()
+    except OSError:
+        return
+    except (ValueError, psutil.Error):
+        is_proxy = False
+    if not is_proxy:
+        path.unlink()
 
 
 def ensure_proxy() -> list[str]:

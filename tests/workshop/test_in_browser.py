@@ -21,6 +21,7 @@ import sys
 import urllib.request
 from contextlib import ExitStack, suppress
 from types import SimpleNamespace
+from urllib.parse import urlsplit
 from zipfile import ZipFile
 
 import pytest
@@ -30,6 +31,7 @@ from support import ROOT
 from support.console.accessibility import find_violations
 from support.course.browser import (
     CHROMIUM_ARGUMENTS,
+    LOOPBACK_ONLY,
     RELOAD_IF_A_SCRIPT_IS_DROPPED,
     expect_output,
     find_code_cell,
@@ -81,7 +83,9 @@ def hub():
 def open_browser(hub):
     """Return a function that opens the hub's address in a browser without cookies."""
     with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=require_chromium(), args=CHROMIUM_ARGUMENTS)
+        reach_hub = f"--host-resolver-rules={LOOPBACK_ONLY}, EXCLUDE {urlsplit(hub.url).hostname}"
+        arguments = [*CHROMIUM_ARGUMENTS, reach_hub]  # The last of the two rules applies.
+        browser = playwright.chromium.launch(executable_path=require_chromium(), args=arguments)
         expect.set_options(timeout=TIMEOUT_SECONDS * 1000)
 
         def open_page():
