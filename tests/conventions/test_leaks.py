@@ -8,6 +8,7 @@ import sys
 
 import pytest
 
+from aurora_lab.common.python_path import find_conflicting_folders
 from support import TESTS_FOLDER
 from support.commands import run_command
 
@@ -64,3 +65,8 @@ def test_only_the_files_that_leave_something_behind_are_named(tmp_path):
     )
     assert set(re.findall(r"in test_(\w+)\.py left ", result.stdout)) == set(LEAKS)
     assert result.returncode == 1
+
+
+def test_no_folder_of_tests_shadows_an_installed_module():
+    """A subprocess of the lab would then drop `support` from its path. So `jupyter` has no `__init__.py`."""
+    assert find_conflicting_folders(str(TESTS_FOLDER)) == []

@@ -93,6 +93,11 @@ def open_browser(hub):
             context.add_init_script(RELOAD_IF_A_SCRIPT_IS_DROPPED)
             context.set_default_timeout(TIMEOUT_SECONDS * 1000)
             page = context.new_page()
+            # Chromium drops its requests whenever a container starts on this machine.
+            page.add_locator_handler(
+                page.locator(".jp-Dialog", has_text="Server unavailable"),
+                lambda dialog: dialog.get_by_role("button", name="Dismiss").click(),
+            )
             page.goto(hub.url)
             return page
 
