@@ -94,8 +94,11 @@ def private_text(teacher, learners):
     return text
 
 
-def test_eight_learners_who_sign_in_at_once_get_lesson_00(learners):
-    assert all(NOTEBOOK in learner.fetch_page(f"user/{learner.name}/") for learner in learners)
+def test_eight_learners_who_sign_in_at_once_land_in_the_class_lesson(learners):
+    lesson = json.loads(call_service(learners[0], "learner/position"))["lesson"]
+    for learner in learners:
+        with learner.browser.open(f"{URL}/user/{learner.name}/", timeout=TIMEOUT_SECONDS) as page:
+            assert f"/lab/tree/{lesson}_" in page.url
 
 
 def test_learner_cannot_read_anothers_files(learners, private_text):
@@ -121,7 +124,9 @@ def test_learner_cannot_read_anothers_report(learners):
         "records.tar",
         f"notebook/{owner.name}/{NOTEBOOK}",
     ]
-    assert evaluate(reader, f"[call(service + route) for route in {routes}]") == [403] * len(routes)
+    # Only the learners' routes are also served without the hub's prefix.
+    pages = "service.replace('/services/', os.environ['JUPYTERHUB_BASE_URL'] + 'services/')"
+    assert evaluate(reader, f"[call({pages} + route) for route in {routes}]") == [403] * len(routes)
 
 
 def test_learner_cannot_report_under_anothers_name(teacher, learners, private_text):
