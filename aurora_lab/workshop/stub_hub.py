@@ -1,4 +1,4 @@
-"""A stub of the hub's token check, with which `aurora-lab bench` runs the class service by itself."""
+"""A stub of the hub's token check and list of users, with which `aurora-lab bench` runs the class service by itself."""
 
 from __future__ import annotations
 
@@ -13,5 +13,12 @@ class _TokenHandler(web.RequestHandler):
         self.write({"name": name, "admin": name == "teacher", "scopes": [f"users:activity!user={name}"]})
 
 
-def create_stub_hub() -> httpserver.HTTPServer:
-    return httpserver.HTTPServer(web.Application([("/user", _TokenHandler)]))
+class _UsersHandler(web.RequestHandler):
+    def get(self) -> None:
+        users = [{"name": name, "server": f"/user/{name}/"} for name in self.settings["learners"]]
+        self.write({"items": users, "_pagination": {"next": None}})
+
+
+def create_stub_hub(learners: list[str]) -> httpserver.HTTPServer:
+    routes = [web.url("/user", _TokenHandler), web.url("/users", _UsersHandler)]
+    return httpserver.HTTPServer(web.Application([*routes], learners=learners))

@@ -1,4 +1,4 @@
-"""Measures the class service, in its own process, with simulated learners and a stand-in for the hub's token check.
+"""Measures the class service, in its own process, with simulated learners and a stub of the hub.
 
 Each learner checks in as a real server does, and sends a check's result and a saved notebook every 20 seconds. A result
 is timed until the teacher's page would have it, including the waits of the learner's server and of the page.
@@ -47,7 +47,7 @@ def measure_class(bench: BenchRegion) -> Iterator[ResultRow]:
 async def _simulate_class(count: int) -> tuple[float, float]:
     """Return the longest delay in seconds, and the service's share of a CPU in percent."""
     [listener], [free] = (netutil.bind_sockets(0, "127.0.0.1") for _ in range(2))
-    hub = create_stub_hub()
+    hub = create_stub_hub([str(number) for number in range(count)])
     hub.add_socket(listener)
     with free:
         url = f"http://127.0.0.1:{free.getsockname()[1]}/"
