@@ -43,7 +43,15 @@ def find_standing(
         return Standing()
     ran = {run.cell_id: cells.cells[run.cell_id] for run in real}
     answered = [run for run in real if ran[run.cell_id] in answers and run.role == "answer" and run.period]
-    with_work = (cell for cell in cells.cells.values() if code_lines(cell.source) and not cell.only_looks)
+    entries = LessonRecord(home, cells.lesson).entries()
+    # An empty answer stands for work that is missing, unless the learner has done it in a terminal.
+    unsolved = {name for name in cells.texts if name != exercise and "passed" not in entries.get(name, {})}
+    with_work = (
+        cell
+        for cell in cells.cells.values()
+        if (code_lines(cell.source) and not cell.only_looks)
+        or (cell.role == "answer" and cell.exercise in unsolved)
+    )
     missing = [cell for cell in with_work if cell.id not in ran and not cell.is_added]
     # A replay has run the cells above the first one that the learner ran.
     start = 0 if real == runs else min((cell.index for cell in ran.values()), default=answers[0].index)
@@ -59,7 +67,6 @@ def find_standing(
     own_skipped = [
         cell for cell in skipped if cell in own and cell.section == answers[0].section and cell.index > first
     ]
-    entries = LessonRecord(home, cells.lesson).entries()
     earlier = [
         entries.get(cell.exercise, {}) for cell in ran.values() if cell.role == "answer" and cell not in own
     ]
