@@ -68,5 +68,5 @@ def test_only_the_files_that_leave_something_behind_are_named(tmp_path):
 
 
 def test_no_folder_of_tests_shadows_an_installed_module():
-    """A subprocess of the lab would then drop `support` from its path. So `jupyter` has no `__init__.py`."""
+    """A subprocess of the lab would then drop `support` from its path."""
     assert find_conflicting_folders(str(TESTS_FOLDER)) == []

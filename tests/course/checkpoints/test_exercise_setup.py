@@ -1,4 +1,4 @@
-"""Tests what `lab.set_up` plans and runs. `jupyter/test_course_plugins.py` tries it on a real region."""
+"""Tests what `lab.set_up` plans and runs. `jupyter_lab/test_course_plugins.py` tries it on a real region."""
 
 from __future__ import annotations
 
