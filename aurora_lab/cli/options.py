@@ -56,7 +56,7 @@ def startup_options(command: F) -> F:
         type=click.Choice(RUNTIMES),
         default="auto",
         help=(
-            "How to run the database servers. auto uses containers if Docker and the image are available, otherwise "
-            "embedded."
+            "How to run the database servers. auto uses containers if Docker and the image are available, unless the "
+            "home has run embedded."
         ),
     )(command)

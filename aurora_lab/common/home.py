@@ -131,6 +131,16 @@ class Home:
         return self.folder / LOCK_FILE
 
     @property
+    def history(self) -> Path:
+        """The SQLite file with connections, metrics and other observations."""
+        return self.folder / "region.history"
+
+    @property
+    def runtime_file(self) -> Path:
+        """Names the runtime that was chosen for the region."""
+        return self.folder / "region.runtime"
+
+    @property
     def log(self) -> Path:
         return self.folder / "region.log"
 

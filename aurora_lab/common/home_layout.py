@@ -28,8 +28,10 @@ LAUNCHER = rb"#!/bin/sh\n# (Written by|A launcher of) aurora-lab\."
 REGION_NAME = r"[a-z]{2}(-[a-z]+)+-\d"
 OVERWRITTEN_AT_START = (
     STATE_FILE,
+    "region.history",
     "region.json",
     "region.log",
+    "region.runtime",
     "region.stderr",
     "aws-config",
     "certificates/ca.key",
@@ -51,7 +53,7 @@ DATA: Layout = {
     "savepoints": {r"\d\d": {r"chunks|inactive|planes\.json|\d{19}\.(json|files)": None}},
 }
 _REGION: Layout = {
-    r"region\.(sqlite3(-wal|-shm|-journal)?|json|lock|log(\.\d+)?|stderr|notices)": None,
+    r"region\.((sqlite3|history)(-wal|-shm|-journal)?|json|lock|log(\.\d+)?|stderr|notices|runtime)": None,
     r"region\.objects": {r"\d{16}|part-[0-9a-f-]{36}": None},
     "certificates": {r"ca\.key|(global|node)-bundle\.pem|server\.(crt|key)|checked\.json": None},
 }

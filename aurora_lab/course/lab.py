@@ -53,7 +53,12 @@ from aurora_lab.course.kernel.kernel_connection import connect_to_region, print_
 from aurora_lab.course.kernel.kernel_guard import can_undo, find_cell_runner
 from aurora_lab.course.kernel.notebook_name import find_notebook_name
 from aurora_lab.course.kernel.outside_work import find_outside_work
-from aurora_lab.course.kernel.rerun.messages import list_losses
+from aurora_lab.course.kernel.rerun.messages import (
+    LOST_CONNECTIONS,
+    MISSING_RECORDS,
+    SET_UP_OFFER,
+    list_losses,
+)
 from aurora_lab.course.kernel.rerun.position import Standing
 from aurora_lab.course.lesson_notebooks import read_learner_catalog
 from aurora_lab.course.overview.home_page import record_solved, refresh_home_page
@@ -95,10 +100,6 @@ MISTAKES_WITHOUT_RETRY = ("not-available", "database-refused", REGION_GONE, CHEC
 IMPORTED_MODULE = re.compile(r"^import (\w+)$", re.MULTILINE)
 PASSED_ANYWAY_NOTICE = "The check passed anyway, because it looks at the result and not at your code."
 VISIT_NOTICE = "This is the teacher's copy, so the pass doesn't count for the learner."
-LOST_SESSIONS_ADVICE = (
-    "The connections that earlier cells opened have ended. If this exercise needs them, "
-    '`lab.set_up("{}")` opens them.'
-)
 EARLIER_EDITION_NOTICE = (
     "The lesson has changed since you got this notebook, so this hint may use other names."
 )
@@ -415,12 +416,13 @@ class Lab(LabHelpers, MySqlHelpers):
                 )
         return card
 
+    @_card_instead_of_error
     def _go_on(self, exercise: str) -> Any:
         """Serve the button "Go on from here". Like any cell, this call has already restored the variables."""
         runner = _find_runner()
-        if runner and runner.has_lost_state():
-            return self.set_up(exercise)
-        return None
+        if runner is None:
+            return None
+        return runner.go_on(exercise, print_line) if runner.has_runs() else self.set_up(exercise)
 
     @_card_instead_of_error
     def hand_over(self, lesson: str, *names: str) -> Card:
@@ -687,8 +689,12 @@ class Lab(LabHelpers, MySqlHelpers):
             rows.append(
                 ("", "This kernel doesn't have the lesson's definitions. `lab.resume()` restores them.")
             )
-        if (runner := _find_runner()) and runner.has_lost_sessions():
-            rows.insert(0, ("Connections", LOST_SESSIONS_ADVICE.format(exercise)))
+        runner = _find_runner()
+        set_up = SET_UP_OFFER.format(exercise)
+        if runner and runner.has_lost_sessions():
+            rows.insert(0, ("Connections", f"{LOST_CONNECTIONS} Run your answer again. {set_up}"))
+        elif runner and verdict.get("reads_history") and runner.has_missing_records():
+            rows.insert(0, ("Records", f"{MISSING_RECORDS} So the finding below may be wrong. {set_up}"))
         elif mistake != REGION_GONE and self._is_out_of_order(record, exercise, standing):
             offer = (
                 "If this exercise needs something that you skipped or left unsolved, or that other cells have changed, "

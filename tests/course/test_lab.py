@@ -130,12 +130,13 @@ def test_editor_without_undo_is_told_to_start_over_after_three_failures(
 def standing(monkeypatch):
     """Returns a function that sets what the kernel's journal says about the exercise."""
 
-    def set_standing(*, has_lost_sessions=False, **fields):
+    def set_standing(*, has_lost_sessions=False, has_missing_records=False, **fields):
         runner = SimpleNamespace(
             find_standing=lambda *_: Standing(**fields),
             ask_to_go_back=lambda _, title: Card(Status.INFO, title, rerun_button="Go back"),
             list_unrun=lambda _: [],
             has_lost_sessions=lambda: has_lost_sessions,
+            has_missing_records=lambda: has_missing_records,
         )
         monkeypatch.setattr(lab_module, "_find_runner", lambda: runner)
 
@@ -181,6 +182,23 @@ def test_red_card_offers_a_setup_if_the_lessons_connections_have_ended(notebook,
     standing(has_lost_sessions=True)
     notebook.variables["x"] = 4
     assert 'lab.set_up("99.1")' in notebook.lab.check("99.1").rows[0][1]
+
+
+@pytest.mark.parametrize("reads_history", [True, False])
+def test_red_card_says_first_if_its_finding_rests_on_missing_records(
+    notebook, standing, monkeypatch, reads_history
+):
+    standing(has_missing_records=True)
+    notebook.lab.exercises("99")
+    verdict = {
+        "passed": False,
+        "name": "nobody",
+        "seen": "Nobody.",
+        "expected": "One.",
+        "reads_history": reads_history,
+    }
+    monkeypatch.setattr(notebook.checker, "request", lambda **_: verdict)
+    assert (notebook.lab.check("99.1").rows[0][0] == "Records") is reads_history
 
 
 def test_card_of_an_answer_that_stopped_does_not_add_that_its_result_is_missing(notebook, monkeypatch):

@@ -1,4 +1,4 @@
-"""Takes each lesson as a learner does who skips all that it offers to skip."""
+"""Takes each lesson as a learner does who skips all that it offers to skip, and stops before each other answer."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from aurora_lab.course.formats.lesson_source import (
     strip_solution,
     strip_solution_markers,
 )
+from aurora_lab.course.kernel.rerun.messages import RECONNECTED, RECONNECTING
 from aurora_lab.course.learning_paths import LEARNING_PATHS
 from aurora_lab.course.overview.progress_cards import format_lesson_progress
 from aurora_lab.course.places import find_places, read_catalog
@@ -102,12 +103,23 @@ def test_skipped_exercise_is_not_next_on_cards_or_the_home_page(number: str) -> 
 
 @pytest.mark.slow
 @pytest.mark.timeout(GRADING_TEST_TIMEOUT_SECONDS)
-@pytest.mark.parametrize("number", LESSONS)
-def test_rest_of_the_lesson_works_after_every_invited_skip(number: str) -> None:
+@pytest.mark.parametrize(
+    "number",
+    [
+        pytest.param(number, marks=pytest.mark.extended if number in ("02", "03") else ())
+        for number in CATALOG
+    ],
+)
+def test_lesson_works_with_every_invited_skip_and_a_stop_before_each_answer(number: str) -> None:
     """With Shift-Enter, the skipped cells run as they were handed out. They may fail, but not by timing out."""
     skip_without_programs(number)
     with start_learner_kernel(number) as kernel:
         for cell, is_skipped in mark_skipped_cells(number):
+            if cell.role == "answer" and not is_skipped:
+                assert kernel.come_back(cell.exercise).split() in (
+                    [],
+                    f"{RECONNECTING} {RECONNECTED}".split(),
+                )
             prepare = strip_solution if is_skipped else strip_solution_markers
             output = kernel.run(prepare(cell.source), cell.id)
             print(f"--- {cell.id}{' (skipped)' if is_skipped else ''}\n{output.text}")

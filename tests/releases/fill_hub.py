@@ -9,8 +9,9 @@ from pathlib import Path
 
 from aurora_lab.cli.teaching.class_files import list_reported_files
 from aurora_lab.cli.teaching.class_store import WHOLE_CLASS, ClassStore
-from aurora_lab.common.home import Home
 from aurora_lab.course.overview.classroom import record_typed_name
+
+from aurora_lab.common.home import Home
 from aurora_lab.course.places import find_places
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog

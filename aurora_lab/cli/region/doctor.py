@@ -13,6 +13,7 @@ import sys
 import tempfile
 import webbrowser
 from collections.abc import Callable, Mapping
+from contextlib import closing
 from dataclasses import asdict, dataclass, field, replace
 from datetime import UTC, datetime
 from enum import StrEnum
@@ -42,7 +43,7 @@ from aurora_lab.course.workspace import default_workspace
 from aurora_lab.emulator.client import client, launchers
 from aurora_lab.emulator.client.environment import is_lab_environment, program_folders
 from aurora_lab.emulator.client.moved_environment import find_former_python
-from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ToolError
 from aurora_lab.emulator.runtime.binaries import BIN_VARIABLE, find_binaries, parse_version_output
 from aurora_lab.emulator.runtime.errors import IpcLimitError
 from aurora_lab.emulator.runtime.sysv_limits import require_room_for_server
@@ -153,17 +154,29 @@ def check_postgresql(home: Home) -> Finding:
 
 
 def check_containers(home: Home) -> Finding:
-    """Check whether the runtime `auto` would choose containers, which are optional. This builds no image."""
+    """If the home's servers run in containers, which are optional, run a program in one."""
     from aurora_lab.emulator.runtime.select import select_runtime
 
     advice = "The lab does not need Docker: it runs PostgreSQL by itself."
+    info = home.info()
+    if info and info.runtime == "embedded":
+        return _note_finding("this home's region runs without containers", advice)
+    runtime = None
     try:
-        runtime, reason = select_runtime("auto", home.folder)
-    except RuntimeUnavailableError as error:
-        return _note_finding(str(error), advice)
-    runtime.close()
-    reason = reason.partition(": ")[2]
-    return _ok_finding(reason) if runtime.name == "containers" else _note_finding(reason, advice)
+        runtime, reason = select_runtime(info.runtime if info else "auto", home.folder)
+        reason = reason.partition(": ")[2]
+        with closing(runtime), tempfile.TemporaryDirectory() as folder:
+            if runtime.name == "embedded":
+                return _note_finding(reason, advice)
+            runtime.run_tool(home.data if home.data.is_dir() else Path(folder), "postgres", "--version")
+    except (RuntimeUnavailableError, ToolError) as error:
+        if not (info or runtime):
+            return _note_finding(str(error), advice)
+        return _missing_finding(
+            f"this home's servers run in containers, but none starts: {error}",
+            "Restart Docker, or do without it: `aurora-lab stop`, and then `aurora-lab start --runtime embedded`.",
+        )
+    return _ok_finding("this home's servers run in containers, and one has just started")
 
 
 def check_jupyterlab() -> Finding:

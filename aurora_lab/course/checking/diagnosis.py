@@ -12,6 +12,9 @@ METHODS_WITH_A_DATABASE = frozenset(
     {"cluster", "instance", "instances", "endpoints", "sql", "mysql", "query", "can_log_in_to_mysql"}
 )
 """Their first argument is the name of a cluster or an instance, or a host name that starts with one."""
+METHODS_WITH_HISTORY = frozenset(
+    {"connections", "metric", "metered_usage", "cloudwatch_requests", "dsql_transactions"}
+)
 UNAVAILABLE = (AttributeError, RegionGoneError, SqlError)
 """A fake in tests, or a region of an older release, can't be asked."""
 
@@ -22,9 +25,11 @@ class TrackingView:
     def __init__(self, view: Any) -> None:
         self._view = view
         self.databases: set[str] = set()
+        self.reads_history = False
 
     def __getattr__(self, name: str) -> Any:
         attribute = getattr(self._view, name)
+        self.reads_history |= name in METHODS_WITH_HISTORY
         if name not in METHODS_WITH_A_DATABASE:
             return attribute
 

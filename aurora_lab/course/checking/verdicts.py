@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field, fields
 from time import sleep
 from typing import Any
 
@@ -47,10 +47,12 @@ class Verdict:
     """The part of the explanation that comes from the region, and doesn't depend on the answer."""
     databases: tuple[str, ...] = field(default=(), compare=False)
     """The clusters and instances that a failed check has read."""
+    reads_history: bool = field(default=False, compare=False)
+    """Whether a failed check has read the region's record of connections or metrics."""
 
     def as_dict(self) -> Document:
         """Return the fields that go into a grader's report."""
-        return {name: value for name, value in asdict(self).items() if name not in ("diagnosis", "databases")}
+        return {item.name: getattr(self, item.name) for item in fields(self) if item.compare}
 
 
 def run_check(exercise: Exercise, region: Any, evidence: Evidence) -> Verdict:
@@ -59,7 +61,15 @@ def run_check(exercise: Exercise, region: Any, evidence: Evidence) -> Verdict:
 
     def fail(name: str, seen: str, expected: str, explanation: str, diagnosis: str) -> Verdict:
         return Verdict(
-            exercise.id, False, name, seen, expected, explanation, diagnosis, tuple(view.databases)
+            exercise.id,
+            False,
+            name,
+            seen,
+            expected,
+            explanation,
+            diagnosis,
+            tuple(view.databases),
+            view.reads_history,
         )
 
     try:

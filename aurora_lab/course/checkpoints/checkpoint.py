@@ -7,7 +7,6 @@ The learner's progress, answers, predictions and hints are preserved.
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from dataclasses import replace
 from pathlib import Path
 
 from aurora_lab.common.home import Home
@@ -20,13 +19,6 @@ from aurora_lab.course.formats.cell_roles import ANSWER, place_cells
 from aurora_lab.course.formats.notebooks import NotebookError
 from aurora_lab.course.kernel.kernel_runner import KernelRunner
 from aurora_lab.course.places import CourseError
-from aurora_lab.course.records.run_journal import read_journal, write_journal
-
-ASSERT_NO_SESSIONS = """
-import os
-from aurora_lab.course.kernel.rerun.kernel_state import open_sessions
-assert not open_sessions(int(os.environ["PGPORT"]))
-"""
 
 
 def run_lesson_setup(lesson: Lesson, runner: KernelRunner) -> None:
@@ -58,12 +50,6 @@ def replay_in_new_kernel(
 
     try:
         errors = run_replay(replay, home, folder, execute, report)
-        if not runner.run(ASSERT_NO_SESSIONS):
-            # They end with this kernel, so the learner's has to know that they are missing. If the probe
-            # failed for another reason, the only cost is that the learner's kernel repeats some cells.
-            write_journal(
-                home, lesson, [replace(run, opens_sessions=True) for run in read_journal(home, lesson)]
-            )
     finally:
         runner.close()
     report_errors(errors, report)

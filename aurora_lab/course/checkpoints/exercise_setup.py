@@ -5,13 +5,8 @@ A learner who skips an exercise and returns to it may find that later ones have 
 
 from __future__ import annotations
 
-import ast
-import asyncio
-from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
-
-from IPython.utils.capture import capture_output
 
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.course.checkpoints.cluster_removal import plan_lesson_removal, remove_clusters
@@ -24,6 +19,7 @@ from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.editions import select_edition_of_file
 from aurora_lab.course.kernel.definitions import Namespace
 from aurora_lab.course.kernel.notebook_name import find_notebook_name
+from aurora_lab.course.kernel.quiet_run import execute_quietly
 from aurora_lab.course.kernel.request_author import attributed_to
 from aurora_lab.course.places import CourseError, CoursePaths
 
@@ -47,7 +43,7 @@ def set_up_exercise(paths: CoursePaths, exercise: str, namespace: Namespace, del
         )
     remove_clusters(home, removal, print_line)
     with attributed_to(lesson.id):
-        if error := _execute(to_python(lesson.setup_cell), namespace):
+        if error := execute_quietly(to_python(lesson.setup_cell), namespace):
             raise CourseError(f"The setup of lesson {lesson.id} failed. {error}")
         errors = replay_in_namespace(replay, home, namespace)
     return Card(
@@ -80,21 +76,8 @@ def replay_in_namespace(replay: Replay, home: Home, namespace: Namespace) -> lis
     """Run the cells, and return their errors. The learner's earlier results keep their values."""
     results = {name: namespace[name] for name in replay.hidden_variables if name in namespace}
     try:
-        return run_replay(replay, home, Path.cwd(), partial(_execute, namespace=namespace), print_line)
+        return run_replay(replay, home, Path.cwd(), partial(execute_quietly, namespace=namespace), print_line)
     finally:
         for name in replay.hidden_variables:
             namespace.pop(name, None)
         namespace.update(results)
-
-
-def _execute(code: str, namespace: Namespace) -> str:
-    try:
-        with capture_output():
-            compiled = compile(code, "<lab.set_up>", "exec", flags=ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
-            if coroutine := eval(compiled, namespace):
-                # The kernel's event loop is busy with the cell that called `lab.set_up`.
-                with ThreadPoolExecutor(1) as thread:
-                    thread.submit(asyncio.run, coroutine).result()
-    except Exception as error:
-        return f"{type(error).__name__}: {error}".partition("\n")[0]
-    return ""

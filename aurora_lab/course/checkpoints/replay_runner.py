@@ -19,10 +19,16 @@ from aurora_lab.course.places import CourseError
 from aurora_lab.course.records.replay_record import ReplayRecord
 from aurora_lab.course.records.run_journal import start_journal_after_replay
 from aurora_lab.emulator.client.client import RegionError
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 
 WRITTEN_FILE = re.compile(
     r"""^(?:%%writefile |Path\(["'](?=[^"']*["']\)\.write_))(\w[\w./-]*)""", re.MULTILINE
 )
+ASSERT_DISCONNECTED = (
+    "assert not __import__('importlib').import_module('aurora_lab.course.kernel.rerun.kernel_state')"
+    ".is_connected(globals(), int(__import__('os').environ.get('PGPORT', 0)))"
+)
+"""Runs in the replay's kernel, and leaves no variable there."""
 BACKUP_FOLDER = "backups"
 ERRORS_NOTICE = (
     "These errors occurred, so the setup may be incomplete. If one says that a name is taken, the lesson now uses "
@@ -41,11 +47,15 @@ def run_replay(replay: Replay, home: Home, folder: Path, execute: Executor, repo
     """
     _back_up_files(replay, folder, report)
     already_aside = list_files_set_aside(folder)
+    connected_since = ""
     try:
-        return _run_cells(replay, execute, report)
+        errors = _run_cells(replay, execute, report)
+        # If the probe fails for another reason, the only cost is an offer to set the exercise up again.
+        connected_since = iso_timestamp() if execute(ASSERT_DISCONNECTED) else ""
+        return errors
     finally:
         if replay.answers:
-            start_journal_after_replay(home, list(replay.answers)[-1])
+            start_journal_after_replay(home, list(replay.answers)[-1], connected_since)
         if replay.solved:
             with suppress(RegionError):  # The cells' own errors say what is wrong with the region.
                 ReplayRecord(home).record(replay.exercise.partition(".")[0], replay.solved)

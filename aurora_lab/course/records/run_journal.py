@@ -31,6 +31,8 @@ class CellRun:
     """Whether it left database connections open. A rollback ends them, so the cell has to run again."""
     closes_sessions: bool = False
     """Whether it closed a connection of an earlier cell, which then has to run again."""
+    connected_since: str = ""
+    """If it ended with open connections or background clients: when the first run began that they depend on."""
     clock_scale: float = 0.0
     values: dict[str, str] = field(default_factory=dict)
     """The plain values that it assigned, pickled and in base64."""
@@ -43,6 +45,7 @@ class CellRun:
     period: list[str] = field(default_factory=list)
     """When it began and ended, in ISO 8601. It is empty until it has ended."""
     has_failed: bool = False
+    was_interrupted: bool = False
     first_clock_scale: float = 0.0
     """The clock's scale before the lesson began. Only its first run has it."""
     user_changes: Sequence[Sequence[str]] = ()
@@ -81,11 +84,13 @@ def write_journal(home: Home, lesson: str, runs: list[CellRun]) -> None:
     write_atomically(path, json.dumps([asdict(run) for run in runs]), mode=0o600)
 
 
-def start_journal_after_replay(home: Home, last_exercise: str) -> None:
+def start_journal_after_replay(home: Home, last_exercise: str, connected_since: str = "") -> None:
     """Start the journal with a placeholder for the replayed cells. Its savepoint deliberately doesn't exist.
 
     Without it, going back to one of those cells would restore the state after the replay.
     """
     cell_id = f"answer-{last_exercise.replace('.', '-')}"
-    run = CellRun(cell_id, REPLAY_ROLE, last_exercise, "", str(time.time_ns()))
+    run = CellRun(
+        cell_id, REPLAY_ROLE, last_exercise, "", str(time.time_ns()), connected_since=connected_since
+    )
     write_journal(home, last_exercise.partition(".")[0], [run])

@@ -53,9 +53,14 @@ class Scenario:
 
     _workload_tables: tuple[str, ...] = ()
     """The tables to which background clients write between cells. Other rows from that time are the learner's own."""
+    _has_independent_clients = False
+    """Whether each start of the background clients replaces the earlier ones, and needs nothing that they did."""
 
     def _describe_clients(self) -> Any:
-        """Return what `_after_rollback` needs to restart the background clients, or None if there are never any."""
+        """Return what `_after_rollback` needs to restart the background clients, or None if there are never any.
+
+        It is false while none is running.
+        """
 
     def _before_rollback(self) -> None:
         """Stop the background clients."""

@@ -237,6 +237,7 @@ class PizzeriaScenario(Scenario):
             self.cluster.client("sqs").delete_queue(QueueUrl=queue)
 
     _workload_tables = ("orders", "stock", "takings", "positions", "complaints", "queues", "incidents")
+    _has_independent_clients = True
 
     def _describe_clients(self) -> Any:
         return self._started or ()
@@ -364,6 +365,7 @@ class PizzeriaScenario(Scenario):
                 self.cluster.query(TERMINATE_SESSIONS_SQL, [*PROGRAM_USERS, MIGRATION_PROGRAM, LIVE_SLOT])
 
         stop_programs(running_programs(self.cluster.name), terminate_sessions)
+        self._started = None
 
     def _wait_for_open_transaction(self, program: Program) -> None:
         """Wait until a program has opened its transaction, or has already lost it to a short timeout."""

@@ -148,6 +148,9 @@ class ShopClients:
     is_selling: bool
     has_forgotten_client: bool
 
+    def __bool__(self) -> bool:
+        return self.is_selling or self.has_forgotten_client
+
 
 class ShopMoveScenario(Scenario):
     """The shop, its VPC and its RDS instance `shop-old`. `cluster` is the one that it moves to."""

@@ -18,6 +18,7 @@ from aurora_lab.emulator.controlplane.data_api.transactions import DataApiTransa
 from aurora_lab.emulator.controlplane.dsql.controller import DsqlComponent
 from aurora_lab.emulator.controlplane.global_databases.lag_monitor import GlobalLagMonitors
 from aurora_lab.emulator.controlplane.global_databases.links import ReplicationLinks
+from aurora_lab.emulator.controlplane.history import HistoryRecorder
 from aurora_lab.emulator.controlplane.iam_authentication.component import IamAuthentication
 from aurora_lab.emulator.controlplane.insights.sampler import SessionSampler
 from aurora_lab.emulator.controlplane.managed_passwords import PasswordRotator
@@ -50,4 +51,5 @@ COMPONENTS: Sequence[type[Component]] = (
     AlarmController,
     VolatileResources,
     StrictModeNotifier,
+    HistoryRecorder,
 )

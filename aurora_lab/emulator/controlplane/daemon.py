@@ -43,7 +43,7 @@ from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerStar
 from aurora_lab.emulator.runtime.files import ServerUser
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
 from aurora_lab.emulator.runtime.processes import is_alive
-from aurora_lab.emulator.runtime.select import select_runtime
+from aurora_lab.emulator.runtime.select import read_chosen_runtime, select_runtime
 
 log = logging.getLogger(__name__)
 
@@ -160,6 +160,10 @@ def run_region(
         for name in (signal.SIGTERM, signal.SIGINT):
             signal.signal(name, lambda *_: stopping.set())
         runtime.make_folder(home.data)
+        chosen = read_chosen_runtime(home)
+        # A fallback of `auto` isn't recorded, because Docker may be down only for today.
+        if chosen != runtime.name and (runtime_name != "auto" or not chosen):
+            home.runtime_file.write_text(runtime.name, encoding="utf-8")
         if short_lived and templates is not None:
             copy_shared_ca(templates, home.certificates)
         region = Region(

@@ -23,6 +23,7 @@ from aurora_lab.emulator.controlplane.components import COMPONENTS
 from aurora_lab.emulator.controlplane.controllers.controller import Controller
 from aurora_lab.emulator.controlplane.controllers.registry import ControllerRegistry, affected_resource_ids
 from aurora_lab.emulator.controlplane.engines.versions import VersionManager
+from aurora_lab.emulator.controlplane.history import HistoryRecorder
 from aurora_lab.emulator.controlplane.insights.sampler import SessionSampler
 from aurora_lab.emulator.controlplane.orphans import stop_orphaned_mysql_servers
 from aurora_lab.emulator.controlplane.rds_instances.controller import RdsInstanceController
@@ -243,6 +244,7 @@ class Region(ManagedRegion):
     def open(self) -> None:
         """Resume the clusters in the state file, kill orphaned servers, and start listening."""
         self.engines.default.template.ensure_data_dir()
+        self.component(HistoryRecorder).load()
         self._kill_orphans()
         self._allocated_ports.update(self._server_ports().values())
         reassign_taken_ports(self, self._allocated_ports)

@@ -201,6 +201,9 @@ class Runtime(Protocol):
     def remove_tree(self, folder: Path) -> None:
         """Remove a folder of server files, if it exists."""
 
+    def release_removed_folders(self) -> None:
+        """End what this process keeps running for folders that were removed without `remove_tree`."""
+
     def run_tool(
         self,
         root: Path,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import shlex
+import threading
 import time
 from collections.abc import Collection, Mapping
 from pathlib import Path
@@ -36,6 +37,8 @@ from aurora_lab.emulator.runtime.tool_containers import ToolContainers
 from aurora_lab.emulator.runtime.zone_containers import ZoneContainers
 
 POLL_SECONDS = 0.01
+_NETWORK_LOCK = threading.Lock()
+"""A region has a runtime for each version of PostgreSQL, and they share its network."""
 _SHM_SIZE = "256m"
 """The size of /dev/shm. The engine's default of 64 MB is too small for a parallel query."""
 
@@ -109,6 +112,11 @@ class ContainerRuntime(files.ServerFiles):
         """Remove the folder, after removing the tool containers that mount it."""
         self._tools.remove_containers(folder.resolve())
         super().remove_tree(folder)
+        self.release_removed_folders()
+
+    def release_removed_folders(self) -> None:
+        with contextlib.suppress(RuntimeUnavailableError):
+            self._tools.remove_unmounted()
 
     def start(self, spec: ServerSpec, seconds: float = 60.0) -> ContainerServer:
         spec = processes.resolve_spec_paths(spec)
@@ -286,9 +294,7 @@ class ContainerRuntime(files.ServerFiles):
             return
         for server in servers:  # the engine is removing them
             server.wait_removed()
-        # The engine reports an error if the network is in use, or was already removed.
-        with container_engine.ignore_rejection():
-            self._client.api.remove_network(self._network)
+        self._remove_unused_networks()
 
     def _server_from_container(self, container: dict[str, Any]) -> ContainerServer:
         """Build a server handle from an entry in the engine's container list."""
@@ -301,8 +307,13 @@ class ContainerRuntime(files.ServerFiles):
         return ContainerServer(self._client, spec, identifier, processes_visible=self._processes_visible)
 
     def _ensure_network(self) -> None:
-        with container_engine.translate_errors():
-            if self._client.api.networks(names=[f"^{self._network}$"]):
+        """Leave exactly one network of the home's name. Docker before version 25 admits several, and then uses none."""
+        with _NETWORK_LOCK, container_engine.translate_errors():
+            networks = self._list_networks()
+            if len(networks) > 1:
+                self._remove_unused_networks()
+                networks = self._list_networks()
+            if networks:
                 return
             try:
                 self._client.api.create_network(
@@ -318,6 +329,16 @@ class ContainerRuntime(files.ServerFiles):
                         f"The engine could not create a network: {container_engine.api_error_message(error)}. "
                         f"{container_engine.ENGINE_ADVICE}"
                     ) from error
+
+    def _list_networks(self) -> list[dict[str, Any]]:
+        with container_engine.translate_errors():
+            return list(self._client.api.networks(names=[f"^{self._network}$"]))
+
+    def _remove_unused_networks(self) -> None:
+        for network in self._list_networks():
+            # The engine reports an error if the network is in use, or was already removed.
+            with container_engine.ignore_rejection():
+                self._client.api.remove_network(network["Id"])
 
 
 def _is_missing(folder: str) -> bool:

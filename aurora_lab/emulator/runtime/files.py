@@ -167,6 +167,9 @@ class ServerFiles:
                 f"could not copy {source} to {target}: {add_disk_full_advice(str(error))}"
             ) from error
 
+    def release_removed_folders(self) -> None:
+        """Only containers keep something running for a folder."""
+
     def remove_tree(self, folder: Path) -> None:
         with _hold_large_files(folder):
             for is_last_attempt in (False, False, True):

@@ -122,6 +122,13 @@ def ensure_image(client: Any) -> NodeImage:
     return _build_if_outdated(client, image_name(binaries.major), binaries)
 
 
+def ensure_sandbox_image(client: Any) -> NodeImage:
+    """Like `ensure_image`, but build it under another name. The node image would make `auto` choose containers."""
+    if _get_docker_image(client, image_name()) or not shutil.which("ldd"):
+        return ensure_image(client)
+    return _build_if_outdated(client, f"{REPOSITORY}:sandbox", find_binaries())
+
+
 def ensure_image_for_version(client: Any, version: str) -> NodeImage:
     """Like `ensure_image`, for a version other than the default.
 

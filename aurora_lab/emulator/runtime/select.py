@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Literal
 
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.runtime import probe
 from aurora_lab.emulator.runtime.base import Runtime, RuntimeUnavailableError
 
@@ -20,7 +22,8 @@ DOCKER_SOCKET = Path("/var/run/docker.sock")
 def select_runtime(name: str, home_folder: Path) -> tuple[Runtime, str]:
     """Return the runtime, and the reason why it was selected.
 
-    `auto` selects containers if an engine responds within a second and has the node image, and embedded otherwise.
+    `auto` selects containers if an engine responds within a second and has the node image, and embedded otherwise. But
+    a home that has run embedded stays so, because the image has other extensions.
     `containers` builds the image if it is missing. Raises RuntimeUnavailableError.
     """
     if name not in RUNTIME_NAMES:
@@ -29,7 +32,8 @@ def select_runtime(name: str, home_folder: Path) -> tuple[Runtime, str]:
         return _create_embedded_runtime(), "embedded: chosen with --runtime"
     if name == "containers":
         return _create_container_runtime(home_folder), "containers: chosen with --runtime"
-    reason = _containers_unavailable_reason()
+    is_kept = read_chosen_runtime(Home(home_folder)) == "embedded"
+    reason = "this home has run without containers" if is_kept else _containers_unavailable_reason()
     if reason is None:
         try:
             return _create_container_runtime(
@@ -41,6 +45,13 @@ def select_runtime(name: str, home_folder: Path) -> tuple[Runtime, str]:
         return _create_embedded_runtime(), f"embedded: {reason}"
     except RuntimeUnavailableError as error:
         raise RuntimeUnavailableError(f"{error} Containers cannot be used either: {reason}") from error
+
+
+def read_chosen_runtime(home: Home) -> str:
+    """Return the runtime of the home's first start, or the last one that was asked for. It is "" before any start."""
+    with suppress(OSError, ValueError):
+        return home.runtime_file.read_text(encoding="utf-8").strip()
+    return ""
 
 
 def resolve_auto_runtime(name: str) -> str:

@@ -85,6 +85,13 @@ class ToolContainers:
             if root.is_relative_to(below) and not processes.is_owner_alive(get_label(container, "owner")):
                 container_engine.remove_container(self._client, container["Id"])
 
+    def remove_unmounted(self) -> None:
+        """Remove this process's tool containers whose folders are gone, those of its other runtimes included."""
+        owner = processes.current_owner_id()
+        for container in container_engine.list_containers(self._client, label=f"{LABEL_PREFIX}role=tools"):
+            if get_label(container, "owner") == owner and not Path(get_label(container, "root")).exists():
+                container_engine.remove_container(self._client, container["Id"])
+
     def close(self) -> None:
         self.remove_containers(Path("/"))
 

@@ -13,7 +13,7 @@ from docker.types import Mount  # type: ignore[import-not-found]
 
 from aurora_lab.emulator.runtime import container_engine
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.emulator.runtime.image import ensure_image
+from aurora_lab.emulator.runtime.image import ensure_sandbox_image
 from aurora_lab.emulator.runtime.processes import current_owner_id, is_owner_alive
 from aurora_lab.grader.sandbox import supervisor
 from aurora_lab.grader.sandbox.base import (
@@ -49,7 +49,7 @@ class ContainerSandbox(Sandbox):
         try:
             if not container_engine.matches_local_platform(self._client):
                 raise container_engine.RequestRejectedError("its platform differs from this machine's")
-            self._image = ensure_image(self._client).identifier
+            self._image = ensure_sandbox_image(self._client).identifier
             _remove_orphaned_containers(self._client)
         except BaseException:
             self._client.close()

@@ -20,7 +20,7 @@ from aurora_lab.cli.region import doctor
 from aurora_lab.common.home import RegionInfo
 from aurora_lab.emulator.client import client, launchers
 from aurora_lab.emulator.runtime import select
-from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ToolError
 from aurora_lab.emulator.runtime.errors import IpcLimitError
 from support import marks
 from support.fakes.script import patch_everywhere, patch_imports
@@ -100,7 +100,11 @@ def test_table_has_the_advice_under_its_finding_and_names_all_that_is_missing(ru
 @pytest.mark.parametrize(
     ("runtime", "expected", "can_replace"),
     [
-        ("containers", ("ok", "Docker: 27", False), True),
+        (
+            "containers",
+            ("ok", "this home's servers run in containers, and one has just started", False),
+            True,
+        ),
         ("embedded", ("note", "Docker: 27", True), False),
         (None, ("note", "Nothing runs.", True), False),
     ],
@@ -112,7 +116,7 @@ def test_containers_are_optional_but_can_replace_postgresql(
         assert (wanted, folder) == ("auto", home.folder)
         if runtime is None:
             raise RuntimeUnavailableError("Nothing runs.")
-        return SimpleNamespace(name=runtime, close=lambda: None), f"{runtime}: Docker: 27"
+        return SimpleNamespace(name=runtime, close=Mock(), run_tool=Mock()), f"{runtime}: Docker: 27"
 
     monkeypatch.setattr(select, "select_runtime", select_runtime)
     patch_imports(monkeypatch, doctor, find_binaries=Mock(side_effect=RuntimeUnavailableError("No server.")))
@@ -280,3 +284,12 @@ def test_browser_needs_a_desktop(monkeypatch, has_desktop, browser, expected):
 def test_other_shell_is_told_which_variables_conflict(names, conflicts):
     finding = doctor.check_environment(dict.fromkeys(names, "x"))
     assert summary(finding) == ("note", f"it does not point at the region{conflicts}", True)
+
+
+def test_home_whose_containers_do_not_start_cannot_run(home, monkeypatch):
+    runtime = SimpleNamespace(
+        name="containers", close=Mock(), run_tool=Mock(side_effect=ToolError("ambiguous"))
+    )
+    monkeypatch.setattr(select, "select_runtime", lambda *_: (runtime, "containers: Docker answers"))
+    level, text, _ = summary(doctor.check_containers(home))
+    assert (level, text.endswith("none starts: ambiguous"), runtime.close.called) == ("missing", True, True)

@@ -38,7 +38,7 @@ def test_replay_goes_on_after_an_error_and_reports_each_section(tmp_path):
         ("!ls", "given", "90.3"),
     )
     assert errors == ["fail() failed", "fail( failed"]
-    assert kernel.statements[2:] == ["restore()", "fail(", "host = fail()", "get_ipython().system('ls')"]
+    assert kernel.statements[2:-1] == ["restore()", "fail(", "host = fail()", "get_ipython().system('ls')"]
     assert kernel.messages == [
         "(1/3) Starting the lesson ...",
         "(2/3) Doing 90.1 ...",

@@ -195,3 +195,9 @@ def test_command_says_whether_it_built_found_or_lacks_the_image(
         f"{verb} the image {NAME} with PostgreSQL 17.10" for verb in ("built", "found", "found")
     ]
     assert failure.endswith(f"Build it with `docker build -t {NAME} docker/postgres`.")
+
+
+def test_sandbox_does_not_build_the_image_that_makes_regions_use_containers(fake_engine, machine):
+    client = fake_engine.connect()
+    assert image.ensure_sandbox_image(client).version == machine.binaries.version
+    assert image.find_image(client, NAME) is None

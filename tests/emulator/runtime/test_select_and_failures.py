@@ -10,12 +10,14 @@ import tempfile
 import threading
 import time
 from collections.abc import Iterator
+from contextlib import closing, suppress
 from pathlib import Path
 
 import pytest
 from testcontainers.core.config import testcontainers_config
 from testcontainers.core.container import DockerContainer
 
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.runtime import container_engine, image, processes
 from aurora_lab.emulator.runtime import select as selection
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
@@ -280,3 +282,24 @@ def test_copy_initdb_and_start_report_full_disk(server_factory: ServerFactory) -
         for server in server_factory.runtime.find_orphans(root, ()):
             server.kill()
         server_factory.runtime.remove_tree(root)
+
+
+def test_auto_keeps_a_home_embedded_once_containers_become_available(monkeypatch, tmp_path):
+    monkeypatch.setattr(selection, "_containers_unavailable_reason", lambda: None)
+    Home(tmp_path).runtime_file.write_text("embedded")
+    runtime, reason = select_runtime("auto", tmp_path)
+    runtime.close()
+    assert reason == "embedded: this home has run without containers"
+
+
+@pytest.mark.containers
+def test_home_with_two_networks_of_its_name_starts_a_container_and_leaves_none(tmp_path):
+    with closing(container_engine.connect()) as client:
+        runtime, _ = select_runtime("containers", tmp_path)
+        labels = {"aurora-lab.home": str(tmp_path)}
+        with closing(runtime):
+            for _ in range(2):
+                with suppress(container_engine.APIError):  # Docker 25 refuses the second.
+                    client.api.create_network(runtime._network, check_duplicate=False, labels=labels)
+            assert "PostgreSQL" in runtime.run_tool(tmp_path, "postgres", "--version")
+        assert client.api.networks(filters={"label": f"aurora-lab.home={tmp_path}"}) == []

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from docker.types import Mount
 
-from aurora_lab.emulator.runtime import processes
+from aurora_lab.emulator.runtime import container_engine, processes
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ToolError
 from aurora_lab.emulator.runtime.containers import ContainerRuntime
 from support.fakes.container_engine import IMAGE_ID, SANDBOX_OPTIONS, FakeEngine, rejection
@@ -155,3 +155,14 @@ def test_search_for_orphans_removes_dead_owners_containers_below_the_folder(
     above = fake_engine.add("above", role="tools", root=tmp_path, owner=dead_owner)
     assert fake_runtime.find_orphans(cluster_root, ()) == []
     assert fake_engine.all == [above]
+
+
+def test_container_of_a_folder_that_an_undo_removed_is_released(fake_runtime, fake_engine, cluster_root):
+    restore = cluster_root / "restore"
+    restore.mkdir()
+    for root in (cluster_root, restore):
+        fake_runtime.run_tool(root, "initdb")
+    restore.rmdir()
+    fake_runtime.release_removed_folders()
+    listed = container_engine.list_containers(fake_engine.connect(), label="aurora-lab.role=tools")
+    assert [container_engine.get_label(item, "root") for item in listed] == [str(cluster_root)]

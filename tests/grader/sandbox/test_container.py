@@ -72,7 +72,7 @@ def engine(monkeypatch) -> FakeEngine:
     fake = FakeEngine()
     images = {fake: SimpleNamespace(identifier="sha256:1")}
     patch_everywhere(monkeypatch, container_engine, connect=lambda: fake)
-    patch_imports(monkeypatch, container, ensure_image=images.get)
+    patch_imports(monkeypatch, container, ensure_sandbox_image=images.get)
     patch_imports(monkeypatch, container, os, geteuid=lambda: 1000)
     container.os.getegid = lambda: 2000
     return fake

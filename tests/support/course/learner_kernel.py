@@ -19,6 +19,7 @@ from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.lesson_source import strip_solution_markers
 from aurora_lab.course.places import find_places
 from aurora_lab.course.views.live_map import MAP_MODE_ENV_VAR
+from aurora_lab.emulator.client.client import stop_region
 from support.live.region import LocalRegion, start_local_region
 from support.releases.notebooks import copy_released, read_released
 
@@ -68,6 +69,16 @@ class LearnerKernel:
         self._client = self._manager.client()
         self._client.start_channels()
         self._client.wait_for_ready(CELL_TIMEOUT_SECONDS)
+
+    def come_back(self, exercise: str) -> str:
+        """Stop the kernel and the region, start both, and press "Go on from here". Return what that shows."""
+        self.close()
+        stop_region(self.region.home)
+        self.region.start()
+        self.restart()
+        output = self.run(f'from aurora_lab import lab\nlab._go_on("{exercise}")', "")
+        assert not output.error, output.text
+        return output.text
 
     def close(self) -> None:
         if self._manager is not None:

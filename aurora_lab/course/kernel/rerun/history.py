@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
-from contextlib import suppress
+from contextlib import nullcontext
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -14,7 +14,10 @@ from aurora_lab.common.changes import Preview, Verb
 from aurora_lab.common.home import Home
 from aurora_lab.common.type_aliases import LineWriter
 from aurora_lab.course.kernel.definitions import Namespace, cell_definitions, execute_definitions
+from aurora_lab.course.kernel.quiet_run import execute_quietly
+from aurora_lab.course.kernel.request_author import attributed_to
 from aurora_lab.course.kernel.rerun import kernel_state, lesson_files
+from aurora_lab.course.kernel.rerun.decision import can_roll_back
 from aurora_lab.course.kernel.rerun.kernel_state import KernelState
 from aurora_lab.course.kernel.rerun.lesson_cells import LessonCell, LessonCells
 from aurora_lab.course.kernel.rerun.lesson_files import Contents
@@ -55,6 +58,8 @@ class History:
         self._undo_logs: dict[str, KernelState] = {}
         """By cell id, for the runs whose variables this kernel has."""
         self.active: ActiveRun | None = None
+        self.restarted_at = iso_timestamp()
+        """When the kernel or the region last started, which ended all connections."""
 
     def read(self) -> list[CellRun]:
         """Return the journal for the notebook's present cells. After a split, the parts share their run's savepoint."""
@@ -77,27 +82,45 @@ class History:
         cells = (self._cells.cells[run.cell_id] for run in runs)
         return next((index for index, other in enumerate(cells) if other.index >= cell.index), None)
 
+    def find_lost_connections(self, runs: Sequence[CellRun]) -> int | None:
+        """If a restart has ended connections that these runs left open, return the index of the first run to repeat."""
+        since = runs[-1].connected_since if runs else ""
+        if not since or since > self.restarted_at:
+            return None
+        return next((index for index, run in enumerate(runs) if run.period[:1] == [since]), 0)
+
+    def has_missing_records(self, runs: Sequence[CellRun]) -> bool:
+        """Return whether some runs are older than the region's record of connections and metrics."""
+        since = self._savepoints.fetch_history_start()
+        return any(run.period[0] < since for run in runs if run.period)
+
     def preview(self, runs: Sequence[CellRun], first: int) -> tuple[Preview, int]:
         """Preview a rollback to `runs[first]`. Return the preview and the index of the actual target run.
 
-        The target is earlier than `first` if given cells have to reopen connections that the rollback closes, or if
-        the cell was split off below another.
+        The target is earlier than `first` if cells have to reopen connections that the rollback or a restart has ended,
+        or if the cell was split off below another.
         """
         self._savepoints.set_workload_tables(runs)
-        preview = self._savepoints.preview([run.start for run in runs[first:]])
+        preview = self._savepoints.preview([run.start for run in runs[first:]]) if runs[first:] else Preview()
         target = first
         if preview.changes or any(run.closes_sessions for run in runs[first:]):
             for index in reversed(range(first)):
                 if runs[index].role == "answer":
                     break
                 target = index if runs[index].opens_sessions else target
+        lost = self.find_lost_connections(runs[:target])
+        if lost is not None and can_roll_back(self._savepoints.preview([run.start for run in runs[lost:]])):
+            target = lost
         # No savepoint lies between the parts of a split cell.
-        while target and runs[target - 1].start == runs[target].start and runs[target - 1].changes_region:
+        while (
+            0 < target < len(runs)
+            and runs[target - 1].start == runs[target].start
+            and runs[target - 1].changes_region
+        ):
             target -= 1
         if target != first:
-            preview = self._savepoints.preview([run.start for run in runs[target:]])._replace(
-                changes=preview.changes
-            )
+            earlier = self._savepoints.preview([run.start for run in runs[target:]])
+            preview = earlier if target == lost else earlier._replace(changes=preview.changes)
         edits = lesson_files.find_outside_edits(self._cells.folder, (run.files for run in runs[target:]))
         by_cells = list_changes_of_added_cells(runs[target:])
         losses = (change for change in preview.losses if change not in by_cells)
@@ -131,10 +154,13 @@ class History:
         start = runs[target].start
         write_journal(self._home, self._cells.lesson, kept)
         for run in runs[target:first]:
-            self.begin(self._cells.cells[run.cell_id], run.source, kept, start=start)
-            with suppress(Exception), capture_output():  # Some given cells fail on purpose.
-                exec(compile(self._shell.transform_cell(run.source), "<given cell>", "exec"), namespace)
-            kept = self.finish()
+            if not run.period or run.was_interrupted:  # It might never end.
+                continue
+            cell = self._cells.cells[run.cell_id]
+            self.begin(cell, run.source, kept, start=start)
+            with nullcontext() if cell.is_added else attributed_to(self._cells.lesson):
+                error = execute_quietly(self._shell.transform_cell(run.source), namespace)
+            kept = self.finish(has_failed=bool(error))
             start = ""
         return kept, start
 
@@ -208,7 +234,9 @@ class History:
         """Start a run after `runs`. Return the problem that keeps it from being undone later, if any."""
         namespace = self._shell.user_ns
         run = CellRun(cell.id, cell.role, cell.exercise, source, start)
-        if not runs:
+        if runs:
+            run.connected_since = runs[-1].connected_since
+        else:
             run.first_clock_scale = client.fetch_clock_scale(self._home)
         self._savepoints.set_workload_tables([*runs, run])
         problem = ""
@@ -227,13 +255,14 @@ class History:
         )
         return problem
 
-    def finish(self, *, has_failed: bool = False) -> list[CellRun]:
+    def finish(self, *, has_failed: bool = False, was_interrupted: bool = False) -> list[CellRun]:
         """Record what the active run has changed, and return the journal."""
         active, self.active = self.active, None
         assert active is not None, "a run has begun"
         run = active.run
         run.period = [active.began, iso_timestamp()]
         run.has_failed = has_failed
+        run.was_interrupted = was_interrupted
         namespace = self._shell.user_ns
         state = KernelState.capture(namespace)
         undo_log = active.state.undo_log(state)
@@ -250,6 +279,7 @@ class History:
         # A driver doesn't know that the server has ended a session until it uses the connection.
         has_lost_session = not active.sessions <= sessions
         run.closes_sessions = has_lost_session or not all(map(kernel_state.is_open, active.connections))
+        run.connected_since = self._find_connected_since(active, state)
         run.clock_scale = client.fetch_clock_scale(self._home)
         scenarios = kernel_state.find_scenarios(namespace)
         run.workload_tables = sorted({table for scenario in scenarios for table in scenario._workload_tables})
@@ -271,8 +301,20 @@ class History:
             if run.changes_region:
                 later.append(replace(run, cell_id=after[-1].cell_id, role="given", source="", values={}))
             run = replace(run, start=after[0].start, first_clock_scale=after[0].first_clock_scale)
+            run.connected_since = before[-1].connected_since if before else ""
         write_journal(self._home, self._cells.lesson, runs := [*before, run, *later])
         return runs
+
+    def _find_connected_since(self, active: ActiveRun, state: KernelState) -> str:
+        before = active.run.connected_since
+        if not self.is_connected():
+            return before if before < self.restarted_at else ""  # What a restart has ended is still missing.
+        was_connected = active.sessions or any(active.state.clients.values())
+        has_new_clients = any(
+            scenario._has_independent_clients and clients != active.state.clients.get(scenario)
+            for scenario, clients in state.clients.items()
+        )
+        return before if before and was_connected and not has_new_clients else active.began
 
     def record_correction(self, source: str) -> None:
         """Count the assignments that have just run as a part of the last run."""
@@ -280,6 +322,10 @@ class History:
         values = self._undo_logs[last.cell_id].assigned_values(self._shell.user_ns)
         last = replace(last, source=source, values=values, period=[last.period[0], iso_timestamp()])
         write_journal(self._home, self._cells.lesson, [*runs, last])
+
+    def is_connected(self) -> bool:
+        info = self._home.info()
+        return info is not None and kernel_state.is_connected(self._shell.user_ns, info.port)
 
     def open_sessions(self) -> set[int]:
         info = self._home.info()

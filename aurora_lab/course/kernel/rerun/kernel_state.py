@@ -162,6 +162,13 @@ def find_open_connections(namespace: Namespace) -> list[Any]:
     return [value for value in values if _is_connection(value) and is_open(value)]
 
 
+def is_connected(namespace: Namespace, port: int) -> bool:
+    """Return whether this kernel has background clients, or open connections to the region's `port`."""
+    return any(scenario._describe_clients() for scenario in find_scenarios(namespace)) or bool(
+        open_sessions(port)
+    )
+
+
 def is_open(connection: Any) -> bool:
     return bool(getattr(connection, "open", True)) and getattr(connection, "closed", False) is not True
 

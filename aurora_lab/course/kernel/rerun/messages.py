@@ -17,6 +17,16 @@ NO_COPY = "The lab has no copy of the lesson from before this cell."
 GO_BACK = "Go back and run this cell"
 COPIED = "The lab has copied the lesson's databases, so that it can undo this cell."
 CORRECTED = "You changed only values that the other lines don't use, so the lab didn't repeat those lines."
+RECONNECTING = (
+    "The lesson's connections have ended. To open them again, the lab is repeating some cells above ..."
+)
+RECONNECTED = (
+    "The lesson's connections are open again. The outputs above are still those of your earlier run."
+)
+REPEAT_FAILED = "The lab repeated the cells above, but one of them failed."
+LOST_CONNECTIONS = "The connections that earlier cells opened have ended."
+MISSING_RECORDS = "The region has no record of the connections and metrics of some cells above."
+SET_UP_OFFER = 'If this exercise needs them, `lab.set_up("{}")` does the lesson again up to here.'
 COPY_PROBLEMS = {
     "no-room": "A copy of the lesson's databases would take more than 4 GB, or leave less than 1 GB of the disk free.",
     "still-changing": "The lesson's databases were still changing.",
@@ -125,6 +135,22 @@ def not_undone_card(cell: LessonCell, reason: str) -> Card:
         f' `lab.set_up("{cell.exercise}")` rebuilds the exercise\'s starting point.' if cell.exercise else ""
     )
     return notice(f"The lab couldn't undo anything. {reason}{advice}")
+
+
+def lost_connections_card(exercise: str, reason: str) -> Card:
+    return notice(" ".join(filter(None, (LOST_CONNECTIONS, reason, SET_UP_OFFER.format(exercise)))))
+
+
+def outside_work_card(first_line: str, preview: Preview) -> Card:
+    return notice(
+        f"{LOST_CONNECTIONS} To open them, the lab would have to undo {list_losses(preview.losses)}, which was done "
+        f"outside the lesson's cells. If you want that, run the cells again, from the one that begins with "
+        f"`{first_line}`."
+    )
+
+
+def missing_records_card(exercise: str) -> Card:
+    return notice(f"{MISSING_RECORDS} {SET_UP_OFFER.format(exercise)}")
 
 
 def explain_kept(item: Change) -> str:

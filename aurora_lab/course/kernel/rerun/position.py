@@ -85,11 +85,11 @@ def find_standing(
         ),
         has_gap=any(entry.get("last", {}).get("at", "") > entry.get("last_passed", "") for entry in earlier)
         or bool(skipped),
-        skipped_line=_quote_line(own_skipped[0].source) if answered and own_skipped else "",
+        skipped_line=quote_line(own_skipped[0].source) if answered and own_skipped else "",
     )
 
 
-def _quote_line(source: str) -> str:
+def quote_line(source: str) -> str:
     return source.strip().removeprefix("%%bash\n").partition("\n")[0]
 
 

@@ -21,6 +21,7 @@ from IPython.core.error import InputRejected
 
 from aurora_lab.common.changes import Holding, Preview
 from aurora_lab.common.home import Home
+from aurora_lab.common.type_aliases import LineWriter
 from aurora_lab.course.display.cards import Card, Status, build_undone_card, notice
 from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.kernel.console_calls import forget_calls_since
@@ -45,10 +46,12 @@ from aurora_lab.course.kernel.rerun.position import (
     find_standing,
     list_adoptable,
     list_exercises_ahead,
+    quote_line,
 )
 from aurora_lab.course.kernel.rerun.process_ids import replace_process_ids
 from aurora_lab.course.records.run_journal import REPLAY_ROLE, CellRun
 from aurora_lab.emulator.client.client import RegionError
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 
 DATABASE_NOUNS = ("cluster", "instance", "DSQL cluster")
 
@@ -125,6 +128,7 @@ class CellRunner:
         """The id of the current cell's output that shows progress, and then the outcome."""
         self._shown_warnings: set[str] = set()
         self._has_resumed = False
+        self._has_gone_on = False
         self._region = home.info()
         self._depth = 0
         install_request_hook()
@@ -217,15 +221,42 @@ class CellRunner:
         answered = {run.exercise for run in self._history.read() if run.role == "answer"}
         return [exercise for exercise in exercises if exercise not in answered]
 
-    def has_lost_state(self) -> bool:
-        """Return whether this kernel can't go on from the journal: it is empty, or its cells' sessions have ended."""
-        return not self._history.read() or self.has_lost_sessions()
+    def has_runs(self) -> bool:
+        return bool(self._history.read())
 
     def has_lost_sessions(self) -> bool:
-        """Return whether cells have left connections open, and this kernel has none."""
+        """Return whether cells have left connections open that have ended since."""
         runs = self._history.read()
-        sessions = [run.opens_sessions for run in runs if run.opens_sessions or run.closes_sessions]
-        return any(sessions[-1:]) and not self._history.open_sessions()
+        was_connected = any(run.connected_since for run in runs[-1:])
+        is_lost = self._history.find_lost_connections(runs) is not None
+        return is_lost or (was_connected and not self._history.is_connected())
+
+    def has_missing_records(self) -> bool:
+        with suppress(RegionError):  # A region of an earlier release can't be asked.
+            return self._history.has_missing_records(self._history.read())
+        return False
+
+    def go_on(self, exercise: str, report: LineWriter) -> Card | None:
+        """After a restart, bring back what the runs so far had left in the kernel. Return a card if something lacks."""
+        self._has_gone_on = True
+        runs = self._history.read()
+        if self._history.find_lost_connections(runs) is None:
+            return messages.missing_records_card(exercise) if self.has_missing_records() else None
+        preview, target = self._history.preview(runs, len(runs))
+        if target == len(runs):
+            return messages.lost_connections_card(exercise, "")
+        if preview.losses:
+            return messages.outside_work_card(quote_line(runs[target].source), preview)
+        report(messages.RECONNECTING)
+        try:
+            repeated, _ = self._history.roll_back(runs, len(runs), target, preview)
+        except (RegionError, BotoCoreError, ClientError) as error:
+            return messages.lost_connections_card(exercise, str(error))
+        self._history.supersede(runs[target:])
+        if sum(run.has_failed for run in repeated) > sum(run.has_failed for run in runs):
+            return messages.lost_connections_card(exercise, messages.REPEAT_FAILED)
+        report(messages.RECONNECTED)
+        return None
 
     def _is_experiment(self, cell: LessonCell) -> bool:
         """Return whether an added cell is new above work that is done."""
@@ -240,6 +271,8 @@ class CellRunner:
             return
         if self._region is not None and (info != self._region or not psutil.pid_exists(info.pid)):
             info = connect_to_region(self._home, os.environ)
+            self._history.restarted_at = iso_timestamp()
+            self._has_gone_on = False
         self._region = info
 
     def _claim(self, runs: Sequence[CellRun]) -> list[Holding]:
@@ -287,6 +320,10 @@ class CellRunner:
             self._history.resume(runs[:first])
             self._has_resumed = True
         if first is None:
+            if runs and cell.exercise and not self._has_gone_on:
+                if card := self.go_on(cell.exercise, lambda text: self._show_status(notice(text))):
+                    self._show_status(card)
+                runs = self._history.read()
             self._begin(cell, source, runs)
             return
         if not is_run_all and self._begin_correction(cell, source, runs):
@@ -294,11 +331,12 @@ class CellRunner:
         undone = runs[first:]
         later = _list_later_exercises(cell, undone)
         starts_over = self._starts_next_try(cell, runs)
+        has_to_reconnect = self._history.find_lost_connections(runs[:first]) is not None
         rerun = Rerun(
             # An added cell above other runs is more likely a look at their results.
             is_answer=cell.role == "answer" and not (cell.is_added and undone[-1].cell_id != cell.id),
             had_effects=starts_over or _may_have_effects(cell, undone),
-            undone_had_effects=starts_over or any(run.changes_region for run in undone),
+            undone_had_effects=starts_over or has_to_reconnect or any(run.changes_region for run in undone),
             has_later_work=bool(later),
             is_first_cell=cell.index == 0,
             is_run_all=is_run_all,
@@ -365,7 +403,7 @@ class CellRunner:
             return
         if preview.losses:
             forget_calls_since(self._home, int(runs[target].start) / 1e9)
-        self._history.supersede(runs[first:])
+        self._history.supersede(runs[target:])
         self._mark_runs_undone(runs[first:])
         later = _list_later_exercises(cell, runs[first:])
         if preview.changes or preview.kept or preview.losses or had_load or later:
@@ -403,7 +441,8 @@ class CellRunner:
                 with suppress(RegionError, OSError, KeyboardInterrupt):
                     self._claim(self._history.read())
             with suppress(RegionError, OSError, KeyboardInterrupt):
-                self._history.finish(has_failed=not result.success)
+                was_interrupted = isinstance(result.error_in_exec, KeyboardInterrupt)
+                self._history.finish(has_failed=not result.success, was_interrupted=was_interrupted)
         self._correction = None
         self._attribution.close()
         self._run_all.end_cell()

@@ -54,6 +54,10 @@ class SavepointClient:
     def supersede(self, since: str, until: str) -> None:
         self._request("supersede", [], since=since, until=until)
 
+    def fetch_history_start(self) -> str:
+        """Return the time since which the region has a record of connections and metrics, in ISO 8601."""
+        return str(self._request("history", [])["since"])
+
     def _request(self, action: str, savepoints: Sequence[str], activity: str = "", **options: Any) -> Any:
         body = {
             "action": action,

@@ -63,7 +63,7 @@ def find_state_change(region: RegionState, alarm: Document, started_at: datetime
     range_start = now - minute * alarm["period"] / 60 * len(datapoints)
     configured_at = parse_time(alarm["configuration_updated_timestamp"])
     if not any(datapoints) and max(configured_at, range_start) < started_at:
-        return None  # The restart has lost the samples that its state is based on.
+        return None  # No samples were taken while the region was stopped.
     state = compute_state(alarm, datapoints)
     note = UNPUBLISHED_NOTE if alarm["namespace"] == NAMESPACE and not samples else ""
     is_new_note = note and alarm["state_reason"] == INITIAL_REASON and now - configured_at > 2 * minute

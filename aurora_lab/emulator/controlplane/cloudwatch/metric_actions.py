@@ -63,9 +63,7 @@ class MetricActions(Actions):
             _parse_datum(Namespace, datum, f"MetricData.member.{number}", now)
             for number, datum in enumerate(MetricData, start=1)
         ]
-        for sample in samples:
-            if sample.summary.count:
-                self.region.metrics.add(sample)
+        self.region.metrics.add(*(sample for sample in samples if sample.summary.count))
 
     def list_metrics(
         self,

@@ -19,7 +19,7 @@ from __future__ import annotations
 
 import logging
 import threading
-from dataclasses import asdict
+from collections import defaultdict, deque
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -58,6 +58,7 @@ if TYPE_CHECKING:
 log = logging.getLogger(__name__)
 
 
+MAX_OUTCOMES = 1000
 POLL_SECONDS = 1.0
 """Real seconds between two checks that the servers are running."""
 SETUP_SCRIPTS = ("sys.sql", "limits.sql", "removed.sql")
@@ -87,6 +88,8 @@ class DsqlComponent(Component):
         self._controller: _DsqlController | None = None
         self._closed = False
         self._link_lock = threading.RLock()
+        self.outcomes: dict[str, deque[Document]] = defaultdict(partial(deque, maxlen=MAX_OUTCOMES))
+        """The latest transactions through each endpoint."""
 
     @property
     def link_lock(self) -> threading.RLock:
@@ -170,10 +173,7 @@ class DsqlComponent(Component):
     def transaction_outcomes(self, identifier: str) -> list[Document]:
         """Return a cluster's latest `TransactionOutcome` records as dictionaries, oldest first."""
         cluster = self.region.store.get(DSQL_CLUSTER, identifier)
-        controller = self._controller
-        if cluster is None or controller is None:
-            return []
-        return [asdict(outcome) for outcome in controller.relay.transaction_outcomes(cluster["endpoint"])]
+        return list(self.outcomes.get(cluster["endpoint"], ())) if cluster else []
 
     def cluster_summaries(self) -> list[Document]:
         """Return a summary of each cluster for the lab API."""
@@ -233,7 +233,9 @@ class _DsqlController(Reconciler):
         """The errors of the current reconcile."""
         self._failure_messages: dict[str, list[str]] = {}
         """The messages of each cluster's last two consecutive failures, by identifier."""
-        self.relay: DsqlRelay = DsqlRelay(region, self._resolve_host, self._all_relays)
+        self.relay: DsqlRelay = DsqlRelay(
+            region, self._resolve_host, self._all_relays, region.component(DsqlComponent).outcomes
+        )
 
     def reconcile(self) -> float | None:
         with self.reconcile_lock:

@@ -5,9 +5,9 @@ from __future__ import annotations
 import secrets
 import threading
 from collections import deque
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from functools import partial
 from time import monotonic
 
@@ -24,13 +24,12 @@ from aurora_lab.emulator.controlplane.pgwire.listener import PostgresListener
 from aurora_lab.emulator.controlplane.pgwire.login import request_auth_token, send_login_success
 from aurora_lab.emulator.controlplane.pgwire.messages import Channel, ClosedError, RefusedError
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.dataplane.connections import Address
 
 MAX_CONNECTION_SECONDS = 3600.0
 """In lab seconds (FACTS 10.13)."""
 INTERNAL_ERROR_MESSAGE = "The local Aurora region had an internal error. See the region's log."
-MAX_OUTCOMES = 1000
-"""The number of transaction outcomes that are kept for each cluster."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,7 +45,7 @@ class DsqlRelay(PostgresListener):
     """The listener for a Region's DSQL endpoints.
 
     `resolve_host` returns the server for a host name, or raises RefusedError. `all_relays` returns the relays
-    of all Regions.
+    of all Regions. `outcomes` gets each finished transaction, by host name.
     """
 
     def __init__(
@@ -54,19 +53,15 @@ class DsqlRelay(PostgresListener):
         region: RegionState,
         resolve_host: Callable[[str], ClusterServer],
         all_relays: Callable[[], Iterable[DsqlRelay]],
+        outcomes: Mapping[str, deque[Document]],
     ) -> None:
         self._region = region
         self._resolve_host = resolve_host
         self._all_relays = all_relays
         self._lock = threading.Lock()
         self._sessions: dict[bytes, tuple[BackendConnection, DsqlSession]] = {}
-        self._outcomes: dict[str, deque[TransactionOutcome]] = {}
+        self._outcomes = outcomes
         super().__init__("dsql relay", region.certificate, region.key)
-
-    def transaction_outcomes(self, host: str) -> list[TransactionOutcome]:
-        """Return the outcomes of a cluster's latest transactions, oldest first."""
-        with self._lock:
-            return list(self._outcomes.get(host, ()))
 
     def serve_client(self, channel: Channel, host: str, options: dict[str, str]) -> None:
         """Authenticate a client, then relay its statements until it disconnects."""
@@ -133,8 +128,7 @@ class DsqlRelay(PostgresListener):
                     session.preempt()
 
     def _record_outcome(self, host: str, outcome: TransactionOutcome) -> None:
-        with self._lock:
-            self._outcomes.setdefault(host, deque(maxlen=MAX_OUTCOMES)).append(outcome)
+        self._outcomes[host].append(asdict(outcome))
 
     def cancel_statement(self, cancel_key: bytes) -> None:
         with self._lock:

@@ -29,6 +29,16 @@ DIMENSION_GROUPS: Mapping[str, tuple[str, ...]] = {
     "db.wait_event": ("db.wait_event.name", "db.wait_event.type"),
     "db.wait_event_type": ("db.wait_event_type.name",),
 }
+ROW_DIMENSIONS = (
+    "db.wait_event.name",
+    "db.wait_event.type",
+    "db.sql.statement",
+    "db.user.name",
+    "db.host.name",
+    "db.name",
+    "db.application.name",
+    "db.session_type.name",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,6 +73,11 @@ def session_dimensions(row: tuple[str, ...]) -> Dimensions:
         "db.wait_event.type": event_type,
         "db.wait_event_type.name": event_type,
     }
+
+
+def session_row(session: Dimensions) -> list[str]:
+    """The inverse of `session_dimensions`."""
+    return [session[name] for name in ROW_DIMENSIONS]
 
 
 def normalize_sql(sql: str) -> str:

@@ -25,7 +25,7 @@ MAX_SAMPLES_PER_INSTANCE = 7200
 
 
 class SessionSampler(ReconcilingComponent):
-    """Collects `samples` by instance resource id. They are lost when the region's process ends."""
+    """Collects `samples` by instance resource id."""
 
     def __init__(self, region: RegionState) -> None:
         super().__init__(region, "performance insights", RETRY_SECONDS)
@@ -49,12 +49,12 @@ class SessionSampler(ReconcilingComponent):
         self._is_sleeping = True
         instances = self.region.store.view(INSTANCE).values()
         enabled_instances = [instance for instance in instances if instance.get("PerformanceInsightsEnabled")]
-        disabled = {item["DbiResourceId"] for item in instances if not item.get("PerformanceInsightsEnabled")}
+        is_enabled = {item["DbiResourceId"]: item.get("PerformanceInsightsEnabled") for item in instances}
         self._is_sleeping = not enabled_instances
         # A deleted instance's samples stay until they expire, because a rollback may bring it back.
         expiry = time.time() - MAX_SAMPLES_PER_INSTANCE * SAMPLE_INTERVAL_SECONDS
         for resource_id, history in list(self.samples.items()):
-            if resource_id in disabled or not history or history[-1].at < expiry:
+            if not history or not is_enabled.get(resource_id, history[-1].at >= expiry):
                 del self.samples[resource_id]
         for instance in enabled_instances:
             if instance["DBInstanceStatus"] == "available" and pause_state(instance) is None:

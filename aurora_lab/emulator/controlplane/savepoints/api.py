@@ -8,6 +8,7 @@ import threading
 from contextlib import suppress
 
 from aurora_lab.common.changes import read_changes
+from aurora_lab.emulator.controlplane.history import HistoryRecorder
 from aurora_lab.emulator.controlplane.lab_api.lookups import LabError
 from aurora_lab.emulator.controlplane.savepoints.holdings import LessonOwnership
 from aurora_lab.emulator.controlplane.savepoints.lesson import LessonSavepoints, UndoRequest
@@ -32,6 +33,7 @@ class SavepointApi:
     roll-back  those to undo       the `Preview` that was carried out
     supersede                      nothing. Forgets the connections of the run from `since` to `until`
     progress                       the `bytes` copied so far. It doesn't wait for other requests
+    history                        the time `since` which connections and metrics are on record
     creators                       the owner of each database, by resource id. It needs no lesson
 
     These take the `names` that the lesson needs, and no savepoints. See `holdings.py`.
@@ -61,6 +63,8 @@ class SavepointApi:
                 item.rules.unique_id(item.key, item.document): authors[item.id]["creator"]
                 for item in databases
             }
+        if action == "history":
+            return {"since": self._first_region.component(HistoryRecorder).file.created}
         if action == "progress":
             return {"bytes": self._lessons[number].bytes_done if number in self._lessons else 0}
         savepoints = _read_strings(body, "savepoints")
@@ -78,7 +82,11 @@ class SavepointApi:
                 self._lessons[number] = LessonSavepoints(
                     self._first_region, self._find_mount, self._storage, number
                 )
-            return self._run_action(number, savepoints, body)
+            result = self._run_action(number, savepoints, body)
+        # After a crash, what a finished cell did must be on record, and what was undone must not.
+        for region in self._first_region.regions.all():
+            region.component(HistoryRecorder).wake()
+        return result
 
     def _run_ownership_action(self, number: str, body: Document) -> Document:
         action = body["action"]

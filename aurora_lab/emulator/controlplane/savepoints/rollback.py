@@ -128,6 +128,7 @@ class Rollback:
             with suppress(FileNotFoundError), (path := self.first_region.home.data / name).open("rb") as file:
                 logs[path] = file.read(size)
         self.chunks.restore(folders, self.copy.files)
+        self.first_region.runtime.release_removed_folders()
         for path, content in logs.items():
             if path.exists() and len(content) > path.stat().st_size:
                 path.write_bytes(content)

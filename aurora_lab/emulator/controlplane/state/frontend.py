@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import threading
 from collections import deque
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
 from datetime import datetime
 from itertools import islice
 from operator import itemgetter
@@ -50,6 +50,15 @@ class ConnectionLog:
             if (first_connections := self._watches.get(normalize_host(host))) is not None:
                 first_connections.setdefault(instance, iso_timestamp())
 
+    def entries(self) -> list[tuple[str, str, str]]:
+        """Return each connection's time, host name and instance, in the order of their arrival."""
+        with self._lock:
+            return list(self._entries)
+
+    def extend(self, entries: Iterable[tuple[str, str, str]]) -> None:
+        with self._lock:
+            self._entries.extend(entries)
+
     def watch(self, host: str) -> dict[str, str]:
         """Return a dict that gets the time of the next connection to each instance through `host`.
 
@@ -71,9 +80,8 @@ class ConnectionLog:
 
     def connections(self, host: str | None = None) -> list[dict[str, str]]:
         """Return the time, host name and instance of each connection to `host` (default: all), oldest first."""
-        with self._lock:
-            # A connection that waited for a paused instance is appended after later ones, so sort by time.
-            entries = sorted(self._entries, key=itemgetter(0))
+        # A connection that waited for a paused instance is appended after later ones, so sort by time.
+        entries = sorted(self.entries(), key=itemgetter(0))
         host_filter = normalize_host(host) if host else None
         return [
             {"at": at, "host": name, "instance": instance}

@@ -119,14 +119,19 @@ class MetricStore:
         summary = statistics or StatisticSet(value, value, value, 1)
         self.add(MetricSample(metrics, summary, unit, at or datetime.now(UTC)))
 
-    def add(self, sample: MetricSample) -> None:
+    def add(self, *samples: MetricSample) -> None:
         with self._lock:
-            self._append(sample)
-            if len(self._samples) > MAX_SAMPLES:
+            for sample in samples:
+                self._append(sample)
+            while len(self._samples) > MAX_SAMPLES:
                 for metric in self._samples.popleft().metrics:
                     self._by_metric[metric].popleft()
                     if not self._by_metric[metric]:
                         del self._by_metric[metric]
+
+    def all_samples(self) -> list[MetricSample]:
+        with self._lock:
+            return list(self._samples)
 
     def samples(self, metric: Metric, unit: str | None = None) -> list[MetricSample]:
         """Return a metric's samples in the order of their arrival, in any unit by default."""

@@ -1,4 +1,4 @@
-"""Plays a learner who errs, edits, goes back, skips, restarts the kernel and leaves another lesson, on a real region.
+"""Plays a learner who errs, edits, goes back, skips, restarts the kernel, stops and leaves another lesson.
 
 A known wrong answer never gets a green card, a right one gets it by doing what the screen says, and the grader gives
 the saved notebook a point for each green card.
@@ -127,6 +127,9 @@ class Learner:
     def restart_kernel(self):
         self.kernel.restart()
 
+    def stop_for_the_day(self):
+        print(self.kernel.come_back(self.exercise))
+
     def leave_another_lesson(self):
         if not self.has_left_a_lesson:
             self.has_left_a_lesson = True
@@ -145,7 +148,8 @@ class Learner:
             self.edit_a_line: 2,
             self.go_back: 2,
             self.go_on: 2,
-            self.restart_kernel: 1,
+            self.restart_kernel: 0.5,
+            self.stop_for_the_day: 0.5,
             self.leave_another_lesson: 0.5,
         }
         for step in self.random.choices(list(weights), list(weights.values()), k=steps):
