@@ -285,6 +285,8 @@ class Clone(Restored):
 
 
 class Secondary(Cluster):
+    instance_class = "db.r6g.large"
+
     def create(self):
         self.name, self.key = unique_name("g"), create_key(self.region)
         far, member = self.region.boto_client("rds", OTHER_REGION), {"GlobalClusterIdentifier": self.name}

@@ -38,6 +38,7 @@ from aurora_lab.emulator.controlplane.simple_resources.engines import (
 from aurora_lab.emulator.controlplane.simple_resources.instance_classes import (
     RDS_CLASSES,
     SERVERLESS_CLASS,
+    require_class_for_global_database,
     unknown_class_error,
     unsupported_class_error,
     vcpus_and_memory,
@@ -50,6 +51,7 @@ from aurora_lab.emulator.controlplane.state.common import (
     availability_zones,
     parameter_group_family,
 )
+from aurora_lab.emulator.controlplane.state.global_databases import global_membership
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE_STATUSES
 from aurora_lab.emulator.controlplane.state.validation import (
@@ -249,6 +251,8 @@ def validate_instance_against_cluster(region: RegionState, cluster: Cluster, par
     class_name = params.get("DBInstanceClass")
     if class_name is not None and vcpus_and_memory(class_name) is None:
         raise unsupported_class_error(class_name, engine.name, version)
+    if class_name is not None and global_membership(cluster) is not None:
+        require_class_for_global_database(class_name)
     if class_name == SERVERLESS_CLASS and "ServerlessV2ScalingConfiguration" not in cluster:
         raise invalid_parameter_combination(
             "Set the Serverless v2 scaling configuration on the parent DB cluster "

@@ -17,6 +17,7 @@ from aurora_lab.emulator.controlplane.clusters.actions import ClusterActions
 from aurora_lab.emulator.controlplane.clusters.documents import (
     format_cluster,
     get_cluster,
+    load_cluster_instances,
     require_cluster_available,
 )
 from aurora_lab.emulator.controlplane.engines.registry import ENGINES, get_engine
@@ -33,6 +34,9 @@ from aurora_lab.emulator.controlplane.managed_passwords import global_database_e
 from aurora_lab.emulator.controlplane.schema.documents import Cluster
 from aurora_lab.emulator.controlplane.schema.shapes import Tag
 from aurora_lab.emulator.controlplane.simple_resources.engines import resolve_engine_version
+from aurora_lab.emulator.controlplane.simple_resources.instance_classes import (
+    require_class_for_global_database,
+)
 from aurora_lab.emulator.controlplane.simple_resources.tags import normalize_tags
 from aurora_lab.emulator.controlplane.state.arns import parse_arn
 from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL, Filters, apply_filters
@@ -224,6 +228,8 @@ def _get_source_cluster(region: RegionState, identifier: str) -> Cluster:
     get_engine(cluster).require_feature("GlobalClusterIdentifier")
     require_vpc_networking(cluster, "A global cluster")
     require_not_replica(cluster, "A global cluster")
+    for instance in load_cluster_instances(region, cluster):
+        require_class_for_global_database(instance["DBInstanceClass"])
     if "MasterUserSecret" in cluster:
         raise global_database_error()
     require_cluster_available(cluster)

@@ -119,7 +119,8 @@ class GlobalFailoverActions(Actions):
                     f"The primary Region {primary_region.name} is not responding, and a switchover needs both Regions. "
                     "Use a failover with AllowDataLoss instead.",
                 ).with_advice(
-                    "Without `AllowDataLoss=True`, a failover is a switchover, which needs the old primary."
+                    "Unless you accept the loss of recent commits with `AllowDataLoss=True`, Aurora tries a "
+                    "switchover instead. That has to reach the old primary."
                 )
             require_cluster_available(primary)
             _set_status(primary_region, primary, "modifying")

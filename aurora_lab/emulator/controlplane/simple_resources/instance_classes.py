@@ -61,6 +61,16 @@ def _family_classes(family: str, gib_per_vcpu: int) -> dict[str, tuple[int, int]
     }
 
 
+BURSTABLE_PREFIXES = ("db.t3.", "db.t4g.")
+
+
+def require_class_for_global_database(name: str) -> None:
+    if name.startswith(BURSTABLE_PREFIXES):
+        raise invalid_parameter_combination(
+            f"The requested DB instance class {name} is not supported by global databases."
+        ).with_advice("Choose a memory-optimized class, such as `db.r6g.large`, or `db.serverless`.")
+
+
 def _burstable_classes(sizes: Mapping[str, tuple[int, int]]) -> dict[str, tuple[int, int]]:
     return {
         f"db.{family}.{size}": (vcpus, gib * GIB)
@@ -162,7 +172,7 @@ class OrderableOptionActions(Actions):
     def _orderable_options(self, engine: Engine, version: str) -> Iterator[Document]:
         """Yield the orderable options of an Aurora engine version."""
         for name, storage in product(aurora_class_names(), STORAGE_TYPES):
-            burstable = name.startswith(("db.t3.", "db.t4g."))
+            burstable = name.startswith(BURSTABLE_PREFIXES)
             yield {
                 **self._base_option(engine, version, name, storage),
                 "SupportedEngineModes": ["provisioned"],

@@ -235,3 +235,11 @@ def test_managed_password_is_refused_on_each_way_into_a_global_database(
     for code, message in errors:
         assert code == "InvalidParameterCombination"
         assert "Secrets Manager can't manage" in message
+
+
+def test_global_database_admits_no_burstable_instance(regions: tuple[FakeRegion, FakeRegion]) -> None:
+    region, _ = regions
+    small = {"DBInstanceIdentifier": "small", "Engine": POSTGRESQL, "DBInstanceClass": "db.t4g.medium"}
+    create_global_cluster(region)
+    code, message = region.rds.expect_error("CreateDBInstance", DBClusterIdentifier="shop", **small)
+    assert (code, "not supported by global databases" in message) == ("InvalidParameterCombination", True)

@@ -11,6 +11,7 @@ from botocore.exceptions import ClientError
 
 from aurora_lab.emulator.controlplane.api.server import HttpServer
 from aurora_lab.emulator.controlplane.notifications.eventbridge import render_target_input
+from aurora_lab.emulator.controlplane.notifications.messages import build_eventbridge_event
 from support.api.stub_server import boto_client, serve_providers
 
 EVENT = {
@@ -57,6 +58,26 @@ def server() -> Iterator[HttpServer]:
 def test_input_transformer_fills_template_placeholders(template: str, expected: str) -> None:
     target = {"InputTransformer": {"InputPathsMap": PATHS, "InputTemplate": template}}
     assert render_target_input(target, EVENT, RULE) == expected
+
+
+@pytest.mark.parametrize(
+    ("event_id", "logged", "sent"),
+    [
+        ("RDS-EVENT-0005", "DB instance created.", "DB instance created"),
+        ("RDS-EVENT-0003", "DB instance deleted.", "DB instance deleted."),
+    ],
+)
+def test_message_loses_its_full_stop_only_where_aws_is_known_to_drop_it(event_id, logged, sent) -> None:
+    event = {
+        "SourceType": "db-instance",
+        "SourceIdentifier": "shop-1",
+        "SourceArn": EVENT["resources"][0],
+        "EventCategories": [],
+        "Message": logged,
+        "at": "2026-12-21T13:33:20.000Z",
+        "_lab": {"event_id": event_id},
+    }
+    assert build_eventbridge_event(event, "us-west-2", "123456789012", {})["detail"]["Message"] == sent
 
 
 def test_target_gets_whole_event_unless_input_path_or_input_is_set() -> None:
