@@ -75,7 +75,7 @@ HOME: Layout = {
     "data": DATA,
     "regions": {REGION_NAME: _REGION},
     "programs": {
-        r"aws|mysql|mysqldump|tofu|terraform": LAUNCHER,
+        r"aws|psql|mysql|mysqldump|tofu|terraform": LAUNCHER,
         r"terminal\.tfrc": None,
         r"versions\.json": rb'\{"/',
     },

@@ -18,6 +18,7 @@ from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.binaries import client_bin_folder
 from aurora_lab.emulator.runtime.package_cache import packages_folder
 from aurora_lab.emulator.runtime.progress_bar import show_progress
+from aurora_lab.testing.host_lists import install_host_list_support
 from aurora_lab.testing.resolver import install_resolver
 
 OUTDATED_REGION_WARNING = (
@@ -57,6 +58,7 @@ def connect_to_region(home: Home, environ: MutableMapping[str, str]) -> RegionIn
         )
     if environ is os.environ:
         install_resolver(home)
+        install_host_list_support()
     return info
 
 

@@ -1,4 +1,4 @@
-"""Writes launcher scripts for `aws`, MySQL's clients and Terraform into the home, first on a lab shell's PATH.
+"""Writes launcher scripts for `aws`, `psql`, MySQL's clients and Terraform into the home, first on a lab shell's PATH.
 
 `aws` runs the learner's AWS CLI if that is version 2. The lab ships version 1, which lacks newer commands such as
 `aws rds create-branch`, and needs a plugin to stay in the lab. We can't simply put the folder of the learner's `aws`
@@ -29,6 +29,8 @@ from aurora_lab.common.home_layout import is_launcher
 from aurora_lab.common.python_path import find_conflicting_folders
 from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.client.moved_environment import repair_scripts
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.binaries import client_bin_folder
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
 
 MYSQL_PROGRAMS = ("mysql", "mysqldump")
@@ -59,6 +61,21 @@ DEFAULT_PROFILE_SECTION = f"""\
 aws_access_key_id = {DUMMY_KEY}
 aws_secret_access_key = {DUMMY_SECRET}
 """
+REPEAT_HOSTADDR = """\
+# libpq wants one address for each name in a list of hosts.
+for word in "$@" "$PGHOST"; do
+    case $previous in -c | --command) word= ;; esac
+    previous=$word
+    case $PGHOSTADDR in *,* | "") break ;; esac
+    case $word in *.amazonaws.com,* | *.amazonaws.com:[0-9]*,*.amazonaws.com*) ;; *) continue ;; esac
+    address=$PGHOSTADDR
+    word=${word#*.amazonaws.com}
+    while [ "$word" != "${word#*.amazonaws.com}" ]; do
+        word=${word#*.amazonaws.com}
+        PGHOSTADDR=$PGHOSTADDR,$address
+    done
+done
+"""
 
 
 def configure_shell_clients(home: Home, info: RegionInfo, environ: Mapping[str, str]) -> None:
@@ -76,6 +93,7 @@ def configure_shell_clients(home: Home, info: RegionInfo, environ: Mapping[str, 
     with suppress(PermissionError):
         update_aws_launcher(home.programs_folder, environ)
         write_mysql_launchers(home.programs_folder)
+        _write_psql_launcher(home.programs_folder)
         update_terraform_launchers(home.programs_folder, environ)
         old_text = file.read_text(encoding="utf-8") if file.exists() else ""
         text = LEGACY_PLUGIN_ENTRY.sub("", old_text)
@@ -104,6 +122,12 @@ def write_mysql_launchers(folder: Path) -> None:
     for program in MYSQL_PROGRAMS:
         command = shlex.join([*PYTHON_COMMAND, "-m", MYSQL_CLIENT_MODULE, program])
         _write_script(folder / program, f'exec {command} "$@"\n')
+
+
+def _write_psql_launcher(folder: Path) -> None:
+    with suppress(RuntimeUnavailableError):
+        psql = shlex.quote(str(client_bin_folder() / "psql"))
+        _write_script(folder / "psql", f'{REPEAT_HOSTADDR}exec {psql} "$@"\n')
 
 
 def update_terraform_launchers(folder: Path, environ: Mapping[str, str]) -> None:

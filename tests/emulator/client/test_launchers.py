@@ -59,6 +59,7 @@ def test_mysql_gets_launchers_only_once_it_is_installed(home, monkeypatch, has_m
     }
     files = list(home.programs_folder.iterdir())
     assert {file.name: shlex.split(file.read_text().splitlines()[-1]) for file in files} == {
+        "psql": ["exec", str(launchers.client_bin_folder() / "psql"), "$@"],
         "tofu": terraform,
         "terraform": terraform,
         **(mysql if has_mysql else {}),
