@@ -15,8 +15,8 @@ from collections.abc import Sequence
 from html import escape
 from textwrap import wrap
 
-from aurora_lab.course.views import map_model, text_map
-from aurora_lab.course.views.drawing import BACKGROUND_COLOR, THEME_CSS, chars_that_fit, svg_text
+from aurora_lab.course.views import map_model, map_scaling, text_map
+from aurora_lab.course.views.drawing import BACKGROUND_COLOR, TEXT_COLOR, THEME_CSS, chars_that_fit, svg_text
 from aurora_lab.course.views.map_model import CUSTOM, GLOBAL, PROXY, READER, WRITER, EndpointRoute, LiveState
 from aurora_lab.course.views.map_replication import Replication, find_replication, find_server_replications
 
@@ -30,6 +30,10 @@ FONT_SIZE = 12
 PILL_HEIGHT = 24
 MAX_BOX_WIDTH = 190
 MAX_NAME_LINES = 3
+MAX_DETAILED_INSTANCES = 4
+AUTO_SCALED_NAME = re.compile(r"application-autoscaling-.+(.{5})")
+GAUGE_HEIGHT = 8
+SHOWN_LSN_DIGITS = 5
 DISK_HEIGHT = 34
 PROXY_HEIGHT = 66
 """What a proxy and its clients need above the endpoints' labels."""
@@ -181,6 +185,7 @@ def _draw_database(canvas: _Canvas, database: LiveState, region: str) -> None:
     canvas.write(text_map.format_title(database), size=13, bold=True)
     canvas.write(text_map.format_subtitle(database))
     canvas.y += GAP
+    _draw_auto_scaling(canvas, database)
     if "client" in database:
         _draw_client(canvas, database, len(routes))
     pills_top = canvas.y + (PROXY_HEIGHT if proxies else 0)
@@ -223,6 +228,38 @@ def _draw_database(canvas: _Canvas, database: LiveState, region: str) -> None:
         )
         canvas.parts.insert(first_part, _draw_rect((1, top, canvas.width - 2, canvas.y - top), 10, style))
         canvas.y += 3
+
+
+def _draw_auto_scaling(canvas: _Canvas, cluster: LiveState) -> None:
+    if not (gauge := map_scaling.find_reader_gauge(cluster)):
+        return
+    top = canvas.y
+    behind = len(canvas.parts)
+    readers, *policies = map_scaling.format_auto_scaling(cluster)
+    canvas.y += 3
+    canvas.write(readers, bold=True)
+    canvas.parts.append(_draw_gauge(gauge, (canvas.width / 2 - 120, canvas.y + 4, 240, GAUGE_HEIGHT)))
+    canvas.y += GAUGE_HEIGHT + GAP
+    for line in policies:
+        canvas.write(line)
+    canvas.y += GAP
+    canvas.parts.insert(
+        behind, _draw_panel((MARGIN, top, canvas.width - 2 * MARGIN, canvas.y - top), 8, NEUTRAL_COLOR)
+    )
+    canvas.y += GAP
+
+
+def _draw_gauge(gauge: map_scaling.Gauge, rect: Rect) -> str:
+    """Draw a bar from 0 to the maximum that is filled up to the value, with a tick at the minimum."""
+    left, top, width, height = rect
+    scale = width / (max(gauge.maximum, gauge.value) or 1)
+    return (
+        "<g class='al-gauge'>"
+        + _draw_rect((left, top, scale * gauge.value, height), 2, f"fill='{COLORS[READER]}'")
+        + _draw_rect(rect, 2, PLAIN_FRAME)
+        + f"<path d='M {left + scale * gauge.minimum:.1f} {top - 2:g} v {height + 4:g}' stroke='{TEXT_COLOR}' "
+        "stroke-width='2'/></g>"
+    )
 
 
 def _write_problems(canvas: _Canvas, database: LiveState) -> None:
@@ -369,8 +406,10 @@ def _draw_servers(canvas: _Canvas, database: LiveState, lanes: int) -> dict[str,
     levels = max(map(zones.count, zones), default=1)
     gutter = 2 + LANE_WIDTH * lanes if levels > 1 else 0
     width = min(canvas.column_width - 12 - gutter, MAX_BOX_WIDTH)
-    texts = [_fit_box_text(server, width, is_brief=database["is_compared"]) for server in servers]
+    is_brief = database["is_compared"] or len(servers) > MAX_DETAILED_INSTANCES
+    texts = [_fit_box_text(server, width, is_brief=is_brief) for server in servers]
     height = 10 + LINE_HEIGHT * max((len(name) + len(lines) for name, lines in texts), default=2)
+    height += GAUGE_HEIGHT + 3 if any(map(map_scaling.find_capacity_gauge, servers)) else 0
     bottom = canvas.y + levels * (height + GAP) + (4 if database["is_compared"] else 10)
     boxes: dict[str, tuple[Rect, int]] = {}
     for index, (server, (name, lines)) in enumerate(zip(servers, texts, strict=True)):
@@ -405,7 +444,7 @@ def _fit_box_text(server: LiveState, width: float, *, is_brief: bool) -> tuple[l
     """Return the lines of a box's name, and its other lines.
 
     In a narrow box, each comma starts a line, so that a changing figure doesn't change the box's height. If `is_brief`,
-    such a box has no instance class, so that two pictures fit into a side bar.
+    such a box has no instance class, so that two pictures, or many instances, fit into a side bar.
     """
     lines = text_map.instance_lines(
         {**server, "class": None} if is_brief and width < MAX_BOX_WIDTH else server
@@ -419,7 +458,8 @@ def _fit_box_text(server: LiveState, width: float, *, is_brief: bool) -> tuple[l
     if width < MAX_BOX_WIDTH:
         lines = [phrase for line in lines for phrase in line.split(", ")]
     lines = [_abbreviate(line, max_chars) for line in lines]
-    name = _wrap_name(server["id"], chars_that_fit(width - 10, FONT_SIZE, bold=True))
+    short_id = AUTO_SCALED_NAME.sub(r"auto-scaled …\1", server["id"])
+    name = _wrap_name(short_id, chars_that_fit(width - 10, FONT_SIZE, bold=True))
     name[MAX_NAME_LINES - 1 :] = filter(None, ["".join(name[MAX_NAME_LINES - 1 :])])
     return list(map(str.strip, name)), [part for line in lines for part in wrap(line, int(max_chars)) or [""]]
 
@@ -441,7 +481,7 @@ def _wrap_name(text: str, max_chars: float) -> list[str]:
 
 def _draw_box(rect: Rect, server: LiveState, name: Sequence[str], lines: Sequence[str]) -> str:
     """Draw a server's name above lines of text. The outline is dashed unless it serves, and red if it has failed."""
-    left, top, width, _ = rect
+    left, top, width, height = rect
     status = map_model.instance_status(server)
     color = ERROR_COLOR if status in FAILURE_STATUSES else COLORS[server["role"]]
     markup = (
@@ -459,6 +499,8 @@ def _draw_box(rect: Rect, server: LiveState, name: Sequence[str], lines: Sequenc
     for number, line in enumerate([*name, *lines], start=1):
         y = top + 2 + number * LINE_HEIGHT
         markup += svg_text(left + 7, y, line, FONT_SIZE, bold=number <= len(name), max_width=width - 10)
+    if gauge := map_scaling.find_capacity_gauge(server):
+        markup += _draw_gauge(gauge, (left + 7, top + height - GAUGE_HEIGHT - GAP, width - 14, GAUGE_HEIGHT))
     if status in FAILURE_STATUSES:
         markup += _draw_cross(left + width - 3, top + 1, ERROR_COLOR)
     return markup + "</g>"
@@ -588,6 +630,9 @@ def _draw_volume(canvas: _Canvas, cluster: LiveState) -> None:
 def _draw_storage_nodes(canvas: _Canvas, nodes: Sequence[LiveState]) -> None:
     """Draw each node in its AZ: only its name, or also its state and log position if the map has those."""
     is_detailed = any(node["scl"] for node in nodes)
+    # Only the last digits tell the nodes apart. The line below them has a whole position.
+    prefixes = {str(node["scl"])[:-SHOWN_LSN_DIGITS] for node in nodes if node["scl"]}
+    shared = prefixes.pop() if len(prefixes) == 1 else ""
     width, height = (min(canvas.column_width - 12, 108), 34) if is_detailed else (44, 20)
     per_row = 2 if 2 * width + GAP < canvas.column_width else 1
     for zone, members in map_model.group_by_zone(nodes).items():
@@ -598,7 +643,8 @@ def _draw_storage_nodes(canvas: _Canvas, nodes: Sequence[LiveState]) -> None:
             top = canvas.y + row * (height + 4)
             symbol = text_map.node_symbol(node)
             label = f"{symbol} {node['id']}"
-            lines = [f"{label} {node['state']}", text_map.format_node_scl(node)] if is_detailed else [label]
+            scl = text_map.format_node_scl(node).replace(f" {shared}", " …", 1 if shared else 0)
+            lines = [f"{label} {node['state']}", scl] if is_detailed else [label]
             color, dashes = (ERROR_COLOR, "4 2") if symbol == "✗" else (STORAGE_COLOR, "none")
             canvas.parts.append(
                 f"<g class='al-node' data-id='{escape(node['id'])}'>"

@@ -13,6 +13,7 @@ from aurora_lab.course.views import map_model, text_map
 from aurora_lab.course.views.map_frames import LIVE, Frame
 from aurora_lab.course.views.map_model import PRIMARY, READER, REPLICA, WRITER, LiveState
 from aurora_lab.course.views.map_replication import find_replications
+from aurora_lab.course.views.map_scaling import format_auto_scaling
 
 ROLE_STYLES = {WRITER: "bold dark_orange", PRIMARY: "bold dark_orange", READER: "blue", REPLICA: "blue"}
 MIN_SIDE_BY_SIDE_WIDTH = 96
@@ -44,7 +45,12 @@ def render_terminal_map(
 def _render_database(database: LiveState, region: str, width: int) -> Iterator[RenderableType]:
     yield Text(text_map.format_title(database), "bold")
     for line in filter(
-        None, [text_map.format_subtitle(database), *text_map.proxy_and_storage_lines(database)]
+        None,
+        [
+            text_map.format_subtitle(database),
+            *format_auto_scaling(database),
+            *text_map.proxy_and_storage_lines(database),
+        ],
     ):
         yield Text(f"  {line}")
     for cause in map_model.unique_problems([database, *database["instances"]]):

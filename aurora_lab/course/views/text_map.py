@@ -36,6 +36,7 @@ from aurora_lab.course.views.map_replication import (
     find_replications,
     find_server_replications,
 )
+from aurora_lab.course.views.map_scaling import find_capacity_gauge, format_auto_scaling
 from aurora_lab.models.quorum import AURORA_QUORUM
 
 SYMBOLS = {WRITER: "◆", PRIMARY: "◆", READER: "○", REPLICA: "○", STANDBY: "□"}
@@ -172,7 +173,9 @@ def instance_lines(item: LiveState) -> list[str]:
     status = ", ".join(filter(None, [item["role"], instance_status(item), item.get("access")]))
     if item["role"] == STANDBY:
         return [status]
-    return [status, format_tier_and_class(item), item.get("note", format_connections_and_lag(item))]
+    gauge = find_capacity_gauge(item)
+    limits = [f"min {gauge.minimum:g}, max {gauge.maximum:g}"] if gauge else []
+    return [status, format_tier_and_class(item), *limits, item.get("note", format_connections_and_lag(item))]
 
 
 def format_volume_health(volume: LiveState) -> str:
@@ -326,6 +329,7 @@ def _database_lines(database: LiveState) -> list[str]:
     instances = database["instances"]
     lines = [
         *filter(None, [format_subtitle(database)]),
+        *format_auto_scaling(database),
         *(f"{place} is down" for place in format_outages(database)),
         *unique_problems([database, *instances]),
         *(

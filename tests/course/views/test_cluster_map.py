@@ -36,6 +36,8 @@ def test_serverless_instance_shows_acus_and_pause_state() -> None:
     for text in (rendered.text, "\n".join(svg_texts(rendered.svg))):
         assert "tier 1, serverless 4.5 ACUs" in text
         assert "tier 1, serverless 0 ACUs" in text
+        assert "min 0, max 8" in " ".join(text.split())
+    assert rendered.svg.count("al-gauge") == 2
     assert "○ reader, paused" in svg_texts(rendered.svg)
     assert "available, tier 1, serverless 4.5 ACUs" in rendered.text
     awake_again = [pair[0], instance("r", "reader", 1, serverless={**paused, "pause": "resuming"})]
@@ -459,3 +461,16 @@ def test_promoted_replica_is_not_reported_as_deleted() -> None:
         select_databases(region_state(databases=[shop, copy | fields])) for fields in ({"source": "shop"}, {})
     )
     assert describe_changes(before, after) == ["copy is no longer a replica, but a database of its own."]
+
+
+def test_map_shows_what_auto_scaling_tracks_and_its_limits() -> None:
+    policy = {"metric": "DatabaseConnections", "target": 2.0, "value": 3.96}
+    scaling = {"min": 3, "max": 6, "policies": [policy], "disabled": ["in"]}
+    added = [instance(f"application-autoscaling-87fc-0000-2029{n}", "reader", n % 3) for n in range(5)]
+    database = {**cluster(instances=[instance("w", "writer", 0), *added]), "auto_scaling": scaling}
+    rendered = render_map(region_state(database))
+    for text in (rendered.text, "\n".join(svg_texts(rendered.svg))):
+        assert "auto scaling: 5 readers, min 3, max 6" in text
+        assert "connections per reader: 4 now, target 2" in text
+        assert "scale-in is off" in text
+    assert "auto-scaled …20294" in svg_texts(rendered.svg)

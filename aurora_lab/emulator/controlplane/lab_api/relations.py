@@ -5,6 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import suppress
 
+from aurora_lab.emulator.controlplane.autoscaling.documents import (
+    TARGET,
+    Target,
+    list_policies,
+    tracked_metric,
+)
 from aurora_lab.emulator.controlplane.blue_green.documents import (
     SWITCHABLE_STATUSES,
     blue_and_green_clusters,
@@ -49,7 +55,7 @@ def measure_green_lags(region: RegionState) -> GreenLags:
 def describe_cluster_relations(
     region: RegionState, cluster: Cluster, summary: Document, green_lags: GreenLags
 ) -> Document:
-    """Return the fields "global", "deployment" and "source_lag_ms" for a cluster's summary, where they apply."""
+    """Return the fields "global", "deployment", "auto_scaling" and "source_lag_ms" of a summary, where they apply."""
     fields: Document = {}
     if global_database := find_global_database(region, cluster):
         monitor = get_lag_monitor(region, global_database)
@@ -62,10 +68,37 @@ def describe_cluster_relations(
         }
     if deployment := find_deployment(region, cluster):
         fields["deployment"] = _describe_deployment(deployment, cluster, green_lags)
+    if target := region.store.view(TARGET).get(f"cluster:{cluster['DBClusterIdentifier']}"):
+        fields["auto_scaling"] = _describe_auto_scaling(region, target)
     lsns = [item["lsn"] for item in summary["instances"] if item["lsn"] and item["server"] == "running"]
     if is_replica_cluster(cluster) and lsns:
         fields["source_lag_ms"] = lag_behind_source_ms(get_cluster_controller(region, cluster), min(lsns))
     return fields
+
+
+def _describe_auto_scaling(region: RegionState, target: Target) -> Document:
+    """A policy's "value" is the newest data point that its alarms have seen, or None."""
+    policies = []
+    is_disabled = {
+        side: target["SuspendedState"].get(f"DynamicScaling{side}Suspended") for side in ("Out", "In")
+    }
+    for policy in list_policies(region, target["ResourceId"]):
+        configuration = policy["TargetTrackingScalingPolicyConfiguration"]
+        value = next(reversed(policy["_lab"]["points"]), None)
+        policies.append(
+            {
+                "metric": tracked_metric(configuration)[0],
+                "target": configuration["TargetValue"],
+                "value": value,
+            }
+        )
+        is_disabled["In"] = is_disabled["In"] or configuration.get("DisableScaleIn")
+    return {
+        "min": target["MinCapacity"],
+        "max": target["MaxCapacity"],
+        "policies": policies,
+        "disabled": [side.lower() for side, is_off in is_disabled.items() if is_off],
+    }
 
 
 def _describe_deployment(deployment: Deployment, cluster: Cluster, green_lags: GreenLags) -> Document:
