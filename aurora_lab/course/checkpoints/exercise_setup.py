@@ -49,7 +49,7 @@ def set_up_exercise(paths: CoursePaths, exercise: str, namespace: Namespace, del
     return Card(
         Status.PASS,
         f"Exercise {exercise} is set up.",
-        (("", "Now run your answer."),),
+        (("", "Now do the exercise."),),
         collapsed_rows=tuple(("", line) for line in (ERRORS_NOTICE, *errors)) if errors else (),
     )
 
@@ -69,7 +69,9 @@ def plan_setup(paths: CoursePaths, lesson: Lesson, exercise: str, notebook_path:
                 f"Your saved notebook is needed to set up {exercise}, and wasn't found. Run "
                 f"`aurora-lab checkpoint {lesson.id}` in a terminal, and then the lesson's cells from the top."
             ) from error
-    return plan_replay(edition, lesson, exercise, Stop.ANSWER, only_needed=True, learner_notebook=notebook)
+    return plan_replay(
+        edition, lesson, exercise, Stop.ANSWER, only_needed=True, goes_on=True, learner_notebook=notebook
+    )
 
 
 def replay_in_namespace(replay: Replay, home: Home, namespace: Namespace) -> list[str]:

@@ -72,12 +72,14 @@ def plan_replay(
     stop: Stop,
     *,
     only_needed: bool = False,
+    goes_on: bool = False,
     learner_notebook: Notebook | None = None,
     personalize: Callable[[str], str] = str,
 ) -> Replay:
     """Return the cells of the edition in `paths` that lead to an exercise. Raises CourseError and NotebookError.
 
-    The answers are those of `learner_notebook`, or else the solutions. `only_needed` applies `Exercise.needs`.
+    The answers are those of `learner_notebook`, or else the solutions. `only_needed` applies `Exercise.needs`. With
+    `goes_on`, what the later exercises need counts, too.
     """
     original = read_edition(paths, lesson.id)
     answers = (
@@ -96,7 +98,9 @@ def plan_replay(
         if cell.role in (GIVEN, "answer")
     ]
     if only_needed and not paths.edition:  # `needs` is written for the current edition
-        replayed = list(_skip_sections(replayed, _needed_sections(lesson, list(sections)[1:], exercise)))
+        order = list(sections)[1:]
+        ahead = order[order.index(exercise) :] if goes_on else [exercise]
+        replayed = list(_skip_sections(replayed, _needed_sections(lesson, order, ahead)))
     earlier_answers = {cell.exercise: cell.source for cell in cells[:end] if cell.role == "answer"}
     if learner_notebook:
         return Replay(exercise, replayed, earlier_answers, [])
@@ -190,12 +194,12 @@ def _find_stop(cells: Sequence[ReplayCell], exercise: str, stop: Stop) -> int:
             return next(index for index in own if cells[index].role == "answer")
 
 
-def _needed_sections(lesson: Lesson, order: list[str], exercise: str) -> set[str]:
-    """Return the exercise's section, those that it needs, and those that they need in turn.
+def _needed_sections(lesson: Lesson, order: list[str], exercises: list[str]) -> set[str]:
+    """Return the exercises' sections, those that they need, and those that they need in turn.
 
     `order` is the notebook's. Ids can be in another, because an inserted exercise takes the next free one.
     """
-    needed = {INTRODUCTION, exercise}
+    needed = {INTRODUCTION, *exercises}
     for index, name in reversed(list(enumerate(order))):
         if name not in needed:
             continue

@@ -57,6 +57,17 @@ def cell_definitions(
             skipped |= assigned_names(statement)
 
 
+def without_pools(definitions: Iterator[ast.stmt], openers: set[str]) -> Iterator[ast.stmt]:
+    """Leave out the statements that open a pool, and add the functions that open one to `openers`."""
+    for statement in definitions:
+        called = {ast.unparse(node.func) for node in ast.walk(statement) if isinstance(node, ast.Call)}
+        if called.isdisjoint({"ConnectionPool", *openers}):
+            yield statement
+        elif isinstance(statement, ast.FunctionDef | ast.ClassDef):
+            openers.add(statement.name)
+            yield statement
+
+
 def assigned_names(statement: ast.AST) -> set[str]:
     """Return the names that a statement assigns, imports or defines."""
     if isinstance(statement, ast.Import | ast.ImportFrom):

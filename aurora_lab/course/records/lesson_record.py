@@ -121,11 +121,6 @@ class LessonRecord:
         with self._edit(exercise) as entry:
             entry["outside"] = list(changes)
 
-    def record_set_up(self, exercise: str) -> None:
-        """Record that the region was taken back to the start of this exercise."""
-        with self._edit(exercise) as entry:
-            entry["set_up"] = iso_timestamp()
-
     def record_filled_in(self, exercise: str) -> None:
         """Record that a checkpoint has taken the learner past this exercise, and given them its solution."""
         with self._edit(exercise) as entry:

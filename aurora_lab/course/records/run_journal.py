@@ -32,7 +32,9 @@ class CellRun:
     closes_sessions: bool = False
     """Whether it closed a connection of an earlier cell, which then has to run again."""
     connected_since: str = ""
-    """If it ended with open connections or background clients: when the first run began that they depend on."""
+    """If it left connections that only cells can open again: when the first of those cells began."""
+    clients: dict[str, str] = field(default_factory=dict)
+    """The background clients that a scenario can start again by itself, by its variable, encoded like `values`."""
     clock_scale: float = 0.0
     values: dict[str, str] = field(default_factory=dict)
     """The plain values that it assigned, pickled and in base64."""

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.course.checkpoints.checkpoint import ASSERT_NO_SESSIONS
+from aurora_lab.course.checkpoints.replay_runner import ASSERT_DISCONNECTED
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
@@ -72,7 +72,7 @@ def test_exercise_gets_the_earlier_solutions_in_the_region_and_the_notebook(
     assert processes.steps == [
         *("<remove lesson 93>", "begun = 1"),
         *("given_1 = 1", "answer_1 = 1", "given_2 = 1", "answer_2 = 2", "given_3 = 1"),
-        ASSERT_NO_SESSIONS,
+        ASSERT_DISCONNECTED,
     ]
     assert processes.kernels == [(workspace, "93", "aurora-lab-lesson-93")] * 2
     (backup,) = (workspace / "backups").iterdir()

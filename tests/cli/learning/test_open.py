@@ -15,6 +15,7 @@ import pytest
 
 from aurora_lab.cli.learning import open as open_module
 from aurora_lab.common.home import APP_ID_VARIABLE
+from aurora_lab.course.checkpoints.replay_runner import ASSERT_DISCONNECTED
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.overview import home_page
 from aurora_lab.course.workspace import Workspace
@@ -161,6 +162,7 @@ def test_exercise_opens_alone_after_its_kernel_has_run_the_earlier_solutions(
         f"__import__('os').environ.update({{'{APP_ID_VARIABLE}': 'aurora-lab-lesson-93'}})",
         "given_1 = 1",
         "answer_1 = 1",
+        ASSERT_DISCONNECTED,
         f"del __import__('os').environ['{APP_ID_VARIABLE}']",
         "globals().pop('answer_1', None);",
     ]

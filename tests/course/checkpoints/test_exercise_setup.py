@@ -61,9 +61,9 @@ def test_plan_for_notebook_of_earlier_edition_uses_its_names(tmp_path) -> None:
     assert "app." not in steps
 
 
-def test_plan_skips_sections_that_the_exercise_does_not_need() -> None:
-    cells = "".join(planned_cells(find_places(), "05.11", Path()))
-    assert ("library-3" in cells, "failover-db-cluster" in cells) == (True, False)
+def test_plan_has_what_the_exercise_or_a_later_one_needs_and_no_more() -> None:
+    assert "create table" in "".join(planned_cells(find_places(), "19.3", Path())).lower()
+    assert "start_incident(2" not in "".join(planned_cells(find_places(), "16.9", Path()))
 
 
 def test_cells_run_silently_and_continue_after_error(capsys: pytest.CaptureFixture[str]) -> None:

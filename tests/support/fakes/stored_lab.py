@@ -82,6 +82,7 @@ class StoredRegion:
         self.moto = Mock()
         for attribute in (
             "router",
+            "runtime",
             "frontend",
             "connection_log",
             "ledger",

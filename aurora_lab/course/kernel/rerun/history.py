@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -13,7 +13,12 @@ from IPython.utils.capture import capture_output
 from aurora_lab.common.changes import Preview, Verb
 from aurora_lab.common.home import Home
 from aurora_lab.common.type_aliases import LineWriter
-from aurora_lab.course.kernel.definitions import Namespace, cell_definitions, execute_definitions
+from aurora_lab.course.kernel.definitions import (
+    Namespace,
+    cell_definitions,
+    execute_definitions,
+    without_pools,
+)
 from aurora_lab.course.kernel.quiet_run import execute_quietly
 from aurora_lab.course.kernel.request_author import attributed_to
 from aurora_lab.course.kernel.rerun import kernel_state, lesson_files
@@ -30,6 +35,7 @@ from aurora_lab.course.records.run_journal import (
     read_latest_journal,
     write_journal,
 )
+from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 
@@ -196,18 +202,29 @@ class History:
             definitions = cell_definitions(cell.source, self._shell.transform_cell, read_only_functions)
             execute_definitions(definitions, namespace)
         missing = [run for run in runs if run.cell_id not in self._undo_logs]
+        clients: dict[Scenario, Any] = {}
+        knows_connections = any(run.connected_since for run in runs)
+        pool_openers: set[str] = set()
         for run in missing:
             before = KernelState.capture(namespace)
+            before.clients |= clients
             os.environ.update(run.environment)
             # Definitions may need the values, and would overwrite those that a later statement has changed.
             kernel_state.load_values(run.values, namespace)
-            _, failed = execute_definitions(
-                cell_definitions(run.source, self._shell.transform_cell, read_only_functions), namespace
-            )
+            definitions = cell_definitions(run.source, self._shell.transform_cell, read_only_functions)
+            if knows_connections:
+                # A pool may have been closed since. One that was open comes back when its cells are repeated.
+                definitions = without_pools(definitions, pool_openers)
+            _, failed = execute_definitions(definitions, namespace)
             if "lab" in failed:  # Its import connects to the region. The next cell tries again.
                 raise client.RegionError("The region didn't answer. Run this cell again.")
             kernel_state.load_values(run.values, namespace)
             self._undo_logs[run.cell_id] = before.undo_log(KernelState.capture(namespace))
+            clients = kernel_state.load_clients(run.clients, namespace)
+        for scenario, described in clients.items():
+            # If the clients can't start, the lesson's next cell says why.
+            with suppress(Exception), capture_output():
+                scenario._after_rollback(described)
         if missing and (scale := runs[-1].clock_scale):  # A region starts with the default clock.
             client.call_lab_api(self._home, "scale", {"scale": scale})
 
@@ -236,6 +253,7 @@ class History:
         run = CellRun(cell.id, cell.role, cell.exercise, source, start)
         if runs:
             run.connected_since = runs[-1].connected_since
+            run.clients = runs[-1].clients
         else:
             run.first_clock_scale = client.fetch_clock_scale(self._home)
         self._savepoints.set_workload_tables([*runs, run])
@@ -279,6 +297,7 @@ class History:
         # A driver doesn't know that the server has ended a session until it uses the connection.
         has_lost_session = not active.sessions <= sessions
         run.closes_sessions = has_lost_session or not all(map(kernel_state.is_open, active.connections))
+        run.clients = state.encode_clients()
         run.connected_since = self._find_connected_since(active, state)
         run.clock_scale = client.fetch_clock_scale(self._home)
         scenarios = kernel_state.find_scenarios(namespace)
@@ -301,12 +320,15 @@ class History:
             if run.changes_region:
                 later.append(replace(run, cell_id=after[-1].cell_id, role="given", source="", values={}))
             run = replace(run, start=after[0].start, first_clock_scale=after[0].first_clock_scale)
-            run.connected_since = before[-1].connected_since if before else ""
+            run.connected_since = after[0].connected_since
+            run.clients = after[0].clients
         write_journal(self._home, self._cells.lesson, runs := [*before, run, *later])
         return runs
 
     def _find_connected_since(self, active: ActiveRun, state: KernelState) -> str:
         before = active.run.connected_since
+        if kernel_state.can_restart_clients(self._shell.user_ns):
+            return ""
         if not self.is_connected():
             return before if before < self.restarted_at else ""  # What a restart has ended is still missing.
         was_connected = active.sessions or any(active.state.clients.values())

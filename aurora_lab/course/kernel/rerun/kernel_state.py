@@ -12,6 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import date, timedelta
 from decimal import Decimal
+from types import FunctionType
 from typing import Any
 
 import psutil
@@ -43,6 +44,8 @@ class KernelState:
     """The settings of each variable that is an open database connection."""
     clients: dict[Scenario, Any] = field(default_factory=dict)
     """The background clients of the scenarios that restart their own."""
+    methods: dict[tuple[type, str], Any] = field(default_factory=dict)
+    """The functions in the notebook's own classes, by class and name."""
 
     @classmethod
     def capture(cls, namespace: Namespace) -> KernelState:
@@ -67,10 +70,21 @@ class KernelState:
             {name: value for name, value in os.environ.items() if not LAB_ENVIRONMENT.fullmatch(name)},
             logins,
             {scenario: described for scenario, described in clients.items() if described is not None},
+            {
+                (value, name): member
+                for value in variables.values()
+                if isinstance(value, type) and value.__module__ == "__main__"
+                for name, member in vars(value).items()
+                if isinstance(member, FunctionType | classmethod | staticmethod | property)
+            },
         )
 
     def undo_log(self, after: KernelState) -> KernelState:
         """Return this state's values for whatever is different in `after`."""
+        before, now = (
+            {value for value in item.variables.values() if isinstance(value, type)} for item in (self, after)
+        )
+        classes = before & now
         return KernelState(
             {
                 name: self.variables.get(name, MISSING)
@@ -89,6 +103,11 @@ class KernelState:
             },
             self.logins,
             self.clients,
+            {
+                key: self.methods.get(key, MISSING)
+                for key in self.methods.keys() | after.methods.keys()
+                if key[0] in classes and self.methods.get(key) is not after.methods.get(key)
+            },
         )
 
     def drops_connections(self) -> bool:
@@ -110,6 +129,11 @@ class KernelState:
         for container, content in self.contents.values():
             container.clear()
             (container.extend if isinstance(container, list) else container.update)(content)
+        for (owner, name), method in self.methods.items():
+            if method is not MISSING:
+                setattr(owner, name, method)
+            elif name in vars(owner):
+                delattr(owner, name)
         for name, text in self.environment.items():
             if text is None:
                 os.environ.pop(name, None)
@@ -134,13 +158,37 @@ class KernelState:
     def assigned_values(self, namespace: Namespace) -> dict[str, str]:
         """For an undo log, return the new values that another kernel can load."""
         mutated = [name for name, value in namespace.items() if id(value) in self.contents]
-        values = {}
-        for name in {*self.variables, *mutated}:
-            if name in namespace and not KERNEL_NAMES.fullmatch(name) and _is_data(namespace[name]):
-                with suppress(Exception):  # Pickling runs the object's own code.
-                    if len(data := pickle.dumps(namespace[name])) <= MAX_VALUE_BYTES:
-                        values[name] = base64.b64encode(data).decode()
-        return values
+        names = {*self.variables, *mutated} & namespace.keys()
+        return encode_values({name: namespace[name] for name in names if not KERNEL_NAMES.fullmatch(name)})
+
+    def encode_clients(self) -> dict[str, str]:
+        """Return the descriptions of running background clients that another kernel can load."""
+        return encode_values(
+            {
+                name: self.clients[value]
+                for name, value in self.variables.items()
+                if isinstance(value, Scenario) and self.clients.get(value)
+            }
+        )
+
+
+def encode_values(values: Namespace) -> dict[str, str]:
+    """Leave out what isn't plain data, or is too large."""
+    encoded = {}
+    for name, value in values.items():
+        if _is_data(value):
+            with suppress(Exception):  # Pickling runs the object's own code.
+                if len(data := pickle.dumps(value)) <= MAX_VALUE_BYTES:
+                    encoded[name] = base64.b64encode(data).decode()
+    return encoded
+
+
+def load_clients(encoded: Mapping[str, str], namespace: Namespace) -> dict[Scenario, Any]:
+    clients: Namespace = {}
+    load_values(encoded, clients)
+    return {
+        namespace[name]: value for name, value in clients.items() if isinstance(namespace.get(name), Scenario)
+    }
 
 
 def load_values(values: Mapping[str, str], namespace: Namespace) -> None:
@@ -164,9 +212,17 @@ def find_open_connections(namespace: Namespace) -> list[Any]:
 
 def is_connected(namespace: Namespace, port: int) -> bool:
     """Return whether this kernel has background clients, or open connections to the region's `port`."""
-    return any(scenario._describe_clients() for scenario in find_scenarios(namespace)) or bool(
-        open_sessions(port)
-    )
+    return bool(_describe_running_clients(namespace) or open_sessions(port))
+
+
+def can_restart_clients(namespace: Namespace) -> bool:
+    """Return whether there are background clients, and a new kernel could start them without repeating cells."""
+    described = _describe_running_clients(namespace)
+    return bool(described) and all(map(_is_data, described))
+
+
+def _describe_running_clients(namespace: Namespace) -> list[Any]:
+    return [clients for scenario in find_scenarios(namespace) if (clients := scenario._describe_clients())]
 
 
 def is_open(connection: Any) -> bool:

@@ -16,7 +16,7 @@ MAX_LISTED_LOSSES = 20
 NO_COPY = "The lab has no copy of the lesson from before this cell."
 GO_BACK = "Go back and run this cell"
 COPIED = "The lab has copied the lesson's databases, so that it can undo this cell."
-CORRECTED = "You changed only values that the other lines don't use, so the lab didn't repeat those lines."
+CORRECTED = "The lab ran only the lines that you changed, and kept the experiment from the last run."
 RECONNECTING = (
     "The lesson's connections have ended. To open them again, the lab is repeating some cells above ..."
 )
@@ -74,7 +74,7 @@ _REASONS = {
 
 def undone_card(preview: Preview, later: Sequence[str], *, has_later_runs: bool, repeats_above: bool) -> Card:
     """Return one line, with the details folded."""
-    line = f"The lab undid {'the runs from this cell on' if has_later_runs else 'the last run'}"
+    line = "The lab undid " + ("this cell and those below it" if has_later_runs else "this cell's last run")
     line += f", including {join_names(later)}." if later else "."
     operations = [item.other_noun for item in preview.changes if item.verb is Verb.CHANGED]
     operations += ["a deletion" for item in preview.changes if item.verb is Verb.DELETED]
@@ -104,10 +104,10 @@ def question_card(cell: LessonCell, later: Sequence[str], preview: Preview, *, i
         return Card(
             Status.INFO, f"The lab can't go back to {_place(cell)}.", rows, rerun_button="Run it anyway"
         )
-    undone = f"undo the runs from there on{f', including {join_names(later)}' if later else ''}."
+    undone = f"The lab would undo that cell and those below it{f', including {join_names(later)}' if later else ''}."
     if effects := _list_undoing(preview.changes, past=False):
         undone += f" It would {effects}."
-    rows_list = [("That would", f"{undone} Your answers and your progress are kept.")]
+    rows_list = [("If you do", f"{undone} Your answers and your progress are kept.")]
     if preview.losses:
         rows_list.append(
             ("You would lose", f"{list_losses(preview.losses)}. That was done outside the lesson's cells.")

@@ -190,7 +190,11 @@ class CellRunner:
             self._warn(str(error))
 
     def find_standing(self, exercise: str, variables: Collection[str]) -> Standing:
-        return find_standing(self._home, self.cells, self._history.read(), exercise, variables)
+        standing = find_standing(self._home, self.cells, self._history.read(), exercise, variables)
+        return replace(standing, is_overtaken=False) if self._only_computes(exercise) else standing
+
+    def _only_computes(self, exercise: str) -> bool:
+        return exercise in self._lesson.exercises and self._lesson[exercise].only_computes
 
     def ask_to_go_back(self, exercise: str, title: str) -> Card:
         """Return the card of a check that later cells have overtaken. Running the answer confirms an undo."""
@@ -238,10 +242,15 @@ class CellRunner:
 
     def go_on(self, exercise: str, report: LineWriter) -> Card | None:
         """After a restart, bring back what the runs so far had left in the kernel. Return a card if something lacks."""
+        if self._only_computes(exercise):
+            return None
         self._has_gone_on = True
         runs = self._history.read()
         if self._history.find_lost_connections(runs) is None:
             return messages.missing_records_card(exercise) if self.has_missing_records() else None
+        return self._reconnect(exercise, runs, report)
+
+    def _reconnect(self, exercise: str, runs: list[CellRun], report: LineWriter) -> Card | None:
         preview, target = self._history.preview(runs, len(runs))
         if target == len(runs):
             return messages.lost_connections_card(exercise, "")
@@ -320,11 +329,7 @@ class CellRunner:
             self._history.resume(runs[:first])
             self._has_resumed = True
         if first is None:
-            if runs and cell.exercise and not self._has_gone_on:
-                if card := self.go_on(cell.exercise, lambda text: self._show_status(notice(text))):
-                    self._show_status(card)
-                runs = self._history.read()
-            self._begin(cell, source, runs)
+            self._begin_next(cell, source, runs)
             return
         if not is_run_all and self._begin_correction(cell, source, runs):
             return
@@ -341,6 +346,8 @@ class CellRunner:
             is_first_cell=cell.index == 0,
             is_run_all=is_run_all,
         )
+        if later and cell.role == "answer" and self._only_computes(cell.exercise):
+            rerun = replace(rerun, is_answer=False, had_effects=False)
         preview, target = (
             self._history.preview(runs, first) if may_need_rollback(rerun) else (Preview(), first)
         )
@@ -370,6 +377,14 @@ class CellRunner:
             card = messages.question_card(cell, later, preview, is_skipped=action is Action.SKIP)
             self._refusal = Refusal(card, is_error=action is Action.ASK)
 
+    def _begin_next(self, cell: LessonCell, source: str, runs: list[CellRun]) -> None:
+        """In other editors, the next cell does what the button "Go on from here" does."""
+        if runs and cell.exercise and not self._has_gone_on:
+            if card := self.go_on(cell.exercise, lambda text: self._show_status(notice(text))):
+                self._show_status(card)
+            runs = self._history.read()
+        self._begin(cell, source, runs)
+
     def _begin_correction(self, cell: LessonCell, source: str, runs: list[CellRun]) -> bool:
         """If the edit leaves the last run's experiment as it is, keep that run, and return True."""
         *earlier, last = runs
@@ -394,7 +409,7 @@ class CellRunner:
         self._completed_cell = ""
         had_load = self._history.has_added_load(runs[first:])
         if preview.changes or had_load:
-            self._show_progress("Undoing the last run ...")
+            self._show_progress("Undoing this cell's last run ...")
         try:
             kept, start = self._history.roll_back(runs, first, target, preview)
         except (RegionError, BotoCoreError, ClientError) as error:  # A scenario's hooks call the AWS API.

@@ -49,7 +49,7 @@ class SavepointClient:
 
     def roll_back(self, savepoints: Sequence[str], accepted: Collection[Change], *, restart: bool) -> None:
         options = {"accepted": list(accepted), "restart": restart}
-        self._request("roll-back", savepoints, "Undoing this cell's last run", **options)
+        self._request("roll-back", savepoints, "Going back", **options)
 
     def supersede(self, since: str, until: str) -> None:
         self._request("supersede", [], since=since, until=until)

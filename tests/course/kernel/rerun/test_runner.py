@@ -4,17 +4,21 @@ from __future__ import annotations
 
 import json
 import shutil
+from types import SimpleNamespace
 
 import pytest
 from botocore.exceptions import EndpointConnectionError
 
+from aurora_lab.course.kernel.kernel_guard import find_cell_runner
 from aurora_lab.course.kernel.request_author import attributed_to
 from aurora_lab.course.kernel.rerun import history, runner
 from aurora_lab.course.records.run_journal import journal_path, read_journal, start_journal_after_replay
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.history import HistoryRecorder
 from aurora_lab.emulator.controlplane.lab_api.faults import apply_fault
 from aurora_lab.emulator.controlplane.savepoints import storage
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from support.fakes.lesson_region import FilePlane, Kernel, start_lesson_region, write_lesson
 from support.waiting import eventually
 
@@ -39,7 +43,7 @@ def shop(kernel):
 @pytest.mark.essential
 def test_correction_asks_nothing_and_says_what_the_lab_did(lab, kernel):
     kernel.run("1", "lab.create_cluster('shpo')")
-    assert "The lab undid the last run. It removed the cluster `shpo`." in kernel.run("1", CREATE)
+    assert "The lab undid this cell's last run. It removed the cluster `shpo`." in kernel.run("1", CREATE)
     assert lab.names("DBCluster") == {"shop"}
 
 
@@ -456,7 +460,7 @@ def test_rollback_does_not_wait_for_an_instance_whose_zone_had_just_failed(lab, 
 def test_corrected_number_keeps_the_experiment_and_is_undone_with_it(lab, shop):
     answer = "price = {}\nlab.insert('shop', 'b')\ndouble = 2 * price"
     shop.run("3", answer.format(1))
-    assert "the lab didn't repeat those lines" in shop.run("3", answer.format(2))
+    assert "ran only the lines that you changed" in shop.run("3", answer.format(2))
     assert (lab.rows("shop"), shop.shell.user_ns["double"]) == (["a", "b"], 4)
     assert "The lab undid" in shop.run("3", "lab.insert('shop', 'c')")
     assert lab.rows("shop") == ["a", "c"]
@@ -496,3 +500,83 @@ def test_correction_after_an_error_repeats_the_experiment(lab, shop):
     shop.run("3", "lab.insert('shop', 'b')\nprice = 1 / 0")
     assert "The lab undid" in shop.run("3", "lab.insert('shop', 'b')\nprice = 1")
     assert lab.rows("shop") == ["a", "b"]
+
+
+class Tills(Scenario):
+    """Background clients, which end with their kernel."""
+
+    def __init__(self):
+        self.is_running = False
+
+    def _describe_clients(self):
+        return object() if self.is_running else False
+
+
+@pytest.fixture
+def next_day(lab, tmp_path):
+    """Returns a new kernel, after one whose second cell has started clients, and whose third has written a row."""
+
+    def start_kernel():
+        kernel = Kernel(lab, path)
+        kernel.shell.user_ns.update(tills=Tills())
+        return kernel
+
+    path = write_lesson(tmp_path / "91.ipynb", "91")
+    yesterday = start_kernel()
+    yesterday.run("1", CREATE)
+    yesterday.run("2", "tills.__setattr__('is_running', True)")
+    yesterday.run("3", "lab.insert('shop', 'a')")
+    eventually(lambda: iso_timestamp() > read_journal(lab.home, "91")[-1].period[1], "the clock has moved on")
+    return start_kernel
+
+
+def test_next_cell_after_a_restart_repeats_the_cells_from_the_one_that_started_the_clients(lab, next_day):
+    kernel = next_day()
+    assert "connections are open again" in kernel.run("4", "seen = tills.is_running")
+    assert (kernel.shell.user_ns["seen"], lab.rows("shop")) == (True, ["a"])
+    assert [run.cell_id for run in read_journal(lab.home, "91")] == ["1", "2", "3", "4"]
+
+
+def test_correction_after_a_restart_starts_the_clients_again(lab, next_day):
+    kernel = next_day()
+    kernel.run("3", "seen = tills.is_running; lab.insert('shop', 'b')")
+    assert (kernel.shell.user_ns["seen"], lab.rows("shop")) == (True, ["b"])
+
+
+def test_clients_that_plain_data_describes_start_again_without_a_rollback(next_day, monkeypatch):
+    monkeypatch.setattr(Tills, "_describe_clients", lambda self: self.is_running)
+    monkeypatch.setattr(Tills, "_after_rollback", lambda self, clients: vars(self).update(is_running=clients))
+    kernel = next_day()
+    kernel.run("4", "x = 1")
+    kernel = next_day()
+    assert kernel.run("5", "seen = tills.is_running") == ""
+    assert kernel.shell.user_ns["seen"] is True
+
+
+def test_going_on_never_undoes_work_from_a_terminal_unasked(lab, next_day):
+    lab.insert("shop", "mine")
+    shown = next_day().run("4", "seen = tills.is_running")
+    assert "have ended" in shown and "outside the lesson's cells" in shown
+    assert lab.rows("shop") == ["a", "mine"]
+
+
+@pytest.mark.usefixtures("shop")
+def test_going_on_says_if_the_region_has_no_record_of_earlier_cells(lab, tmp_path):
+    lab.region.component(HistoryRecorder).file.created = "9999"
+    assert "has no record of the connections" in Kernel(lab, tmp_path / "91.ipynb").run("3", "x = 1")
+
+
+def test_undo_takes_back_a_method_that_the_last_run_put_into_a_class(shop):
+    shop.run("3", "class Routed:\n    def own(self): return 'own'")
+    shop.run("4", "Routed.own = Routed.added = lambda self: 'patched'")
+    shop.run("4", "seen = Routed().own(), hasattr(Routed, 'added')")
+    assert shop.shell.user_ns["seen"] == ("own", False)
+
+
+def test_answer_that_only_computes_runs_after_later_exercises_without_an_undo(lab, tmp_path):
+    exercises = {"91.1": SimpleNamespace(id="91.1", title="One", only_computes=True)}
+    kernel = Kernel(lab, write_lesson(tmp_path / "91.ipynb", "91"), exercises=exercises)
+    kernel.run("1", "price = 1")
+    kernel.run("2", CREATE)
+    assert (kernel.run("1", "price = 2"), lab.names("DBCluster")) == ("", {"shop"})
+    assert not find_cell_runner(kernel.shell).find_standing("91.1", ["price"]).is_overtaken
