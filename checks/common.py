@@ -247,7 +247,8 @@ def verify_trials(run_query: Callable[[str], list[tuple[Any, ...]]], count_query
             raise Mistake(
                 "not-each-time",
                 f"Connections broke at random moments, and {passed} of {attempted} trials passed. "
-                f"Trial {seed} {f'left {row_count} rows' if ended else 'never ended'}: see `lab.replay({seed})`.",
+                f"Trial {seed} {f'left {row_count} rows' if ended else 'raised an error, or never ended'}: "
+                f"see `lab.replay({seed})`.",
                 "Exactly one row per trial, no matter when the connection breaks.",
                 (
                     "After an error, the client can't tell whether the row was stored. Retry until it succeeds, "

@@ -97,7 +97,7 @@ version = response["DBEngineVersions"][0]["EngineVersion"]
 # %% check="00.1"
 lab.check("00.1")
 
-# %% [markdown]
+# %% [markdown] tags=["lead-in"]
 # If a check fails, correct your answer, and run it again. The lab always goes back to where the exercise began, runs
 # your answer and any cell below it up to the check, and checks. If you hand this notebook in, **Points** in the toolbar
 # previews your score.
@@ -270,7 +270,7 @@ print(who)
 # %% check="00.5"
 lab.check("00.5")
 
-# %% [markdown]
+# %% [markdown] tags=["lead-in"]
 # The map shows it, too: follow the lines from both endpoints.
 
 # %%

@@ -135,7 +135,7 @@ lab.check("01.1")
 # **01.1.** Ask for a show of hands first, and expect many votes for b. Someone may object that any PostgreSQL server
 # survives a crash. That's true, and 01.4 answers it by deleting the whole instance.
 
-# %% [markdown]
+# %% [markdown] explains="01.1"
 # Aurora confirms an order only after the cluster volume has stored it in more than one AZ [1.4]. You didn't have to
 # restart the instance, either: Aurora is a **managed** service, so AWS does that [4.14].
 
@@ -280,7 +280,7 @@ lab.check("01.4")
 # **01.4.** This is the main point of the lesson, so don't skip it. Ask why `taken_by` names an instance that no longer
 # exists.
 
-# %% [markdown]
+# %% [markdown] explains="01.4"
 # **Compute and storage are separate.** `bakery-2` needed no copy and no backup, even in another AZ. It attached to the
 # cluster's volume [1.1], and the cluster endpoint now points to it. To see the volume without any instance, press
 # **Step through the instance replacement** below the map.
@@ -326,7 +326,7 @@ lab.map()
 # %% check="01.5"
 lab.check("01.5")
 
-# %% [markdown]
+# %% [markdown] explains="01.5"
 # Why six, two in each AZ? A commit needs four of them, its **quorum** [1.4]. If a whole AZ fails, four copies are
 # left, so writes continue. If one more copy fails, writes wait, but no data is lost [1.5]. You pay for only one copy: by default, $0.10 per GB per
 # month (us-east-1, 2026-07) [8.1].
@@ -442,7 +442,7 @@ lab.check("01.7")
 # **01.7.** Collect guesses for the downtime first. It's a second or two here, and often under 30 s on AWS [4.8]. Then
 # ask why the lag caused no data loss: only its cache was behind, and the orders were in the volume.
 
-# %% [markdown]
+# %% [markdown] explains="01.7"
 # Only a reader's cache lags behind [1.15]. Every confirmed order is already in the volume, which the new writer shares
 # [2.40]. On AWS, a failover usually takes under 60 s, and often under 30 s [4.8].
 

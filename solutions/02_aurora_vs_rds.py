@@ -114,11 +114,12 @@ print(f"The standby is in {standby}." if standby else "There is no standby.")
 # %% check="02.1"
 lab.check("02.1")
 
-# %% [markdown]
+# %% [markdown] explains="02.1"
 # With **Multi-AZ**, the standby runs in another AZ. Replication to it is **synchronous**: a commit waits until the
 # standby has it too [4.1]. Unlike Aurora, RDS needs a disk size [4.6], and is unencrypted and public unless you say
 # otherwise [19.14].
-#
+
+# %% [markdown]
 # ## 2 · Which servers serve reads?
 #
 # RDS has a third kind of server, the **read replica**. Replication to it is **asynchronous**: a commit doesn't wait for
@@ -254,7 +255,7 @@ for kind, name in (("db-instance", "rds-shop"), ("db-cluster", "aurora-shop")):
             print(name, event["Date"].strftime("%H:%M:%S"), event["Message"])
 print("rds-shop is now in", describe_instance("rds-shop")["AvailabilityZone"])
 
-# %% [markdown]
+# %% [markdown] explains="02.3"
 # In RDS, the **instance** failed over: it kept its name, and moved to the standby's server. In Aurora, the **cluster**
 # failed over, to another instance that was already serving reads.
 #
@@ -342,7 +343,7 @@ print("Missing in RDS:", rds_lost, "Missing in Aurora:", aurora_lost)
 # %% check="02.4"
 lab.check("02.4")
 
-# %% [markdown]
+# %% [markdown] explains="02.4"
 # `rds-copy` and `aurora-3` were down while the orders came in. `rds-copy` only has what was replicated to it before that. But Aurora
 # stored each order in the shared volume before confirming it [1.3], so `aurora-3` has them all [4.7].
 #
@@ -403,7 +404,7 @@ print("Missing in rds-copy:", count_missing(replica_endpoint, 301, 410))
 # %% check="02.5"
 lab.check("02.5")
 
-# %% [markdown]
+# %% [markdown] explains="02.5"
 # This repair was easy only because no order number was used twice. Aurora needs no repair: its old writer has come back
 # as a reader.
 
@@ -473,7 +474,7 @@ setups = {"clinic": "rds+standby", "newspaper": "rds+replica", "bakery": "aurora
 # %% check="02.6"
 lab.check("02.6")
 
-# %% [markdown]
+# %% [markdown] explains="02.6"
 # RDS needs three servers for both automatic failover and a second server for reads, and Aurora needs two. (RDS also has
 # a **Multi-AZ DB cluster**, with two readable standbys [4.3]. Despite its name, it isn't Aurora [4.4].)
 #

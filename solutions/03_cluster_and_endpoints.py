@@ -121,10 +121,11 @@ for key, host in hosts.items():
 # %% check="03.1"
 lab.check("03.1")
 
-# %% [markdown]
+# %% [markdown] explains="03.1"
 # `cluster-` marks the cluster endpoint, and `cluster-ro-` the read-only one. The rest is the same for all your
 # endpoints in one account and Region [3.5].
-#
+
+# %% [markdown]
 # ## 2 · A failover at the box office
 #
 # The next cell creates a table, and sells the first ticket. `host` is the box office's setting. Whoever set it up saw
@@ -198,7 +199,7 @@ lab.check("03.2")
 # **03.2.** The given cell waits for the new writer [4.23]. Without that, a sale can fail to connect, or reach the old
 # writer through a cached DNS answer. Applications on AWS see both errors, and have to retry.
 
-# %% [markdown]
+# %% [markdown] explains="03.2"
 # `host` was the instance endpoint of `tickets-1`. It stayed with that instance, which is now a reader, and a reader
 # refuses every write [7.12]. If you see "read-only transaction" in an error, check which instance you're connected to.
 
@@ -266,7 +267,7 @@ print_bars(answers)
 # %% check="03.3"
 lab.check("03.3")
 
-# %% [markdown]
+# %% [markdown] explains="03.3"
 # In a real pool, set a maximum connection lifetime of a few minutes instead. As connections are replaced, they spread
 # over all readers, including new ones.
 
@@ -399,7 +400,7 @@ lab.query(report_endpoint, WHICH_INSTANCE, retry=False)
 # %% check="03.5"
 lab.check("03.5")
 
-# %% [markdown]
+# %% [markdown] explains="03.5"
 # Changing a list affects only new connections. Open ones stay where they are [3.15]. The console creates only endpoints
 # of the type `ANY`, which keep a promoted member [3.14].
 
@@ -460,7 +461,7 @@ print(job)
 # %% check="03.6"
 lab.check("03.6")
 
-# %% [markdown]
+# %% [markdown] explains="03.6"
 # This setting prevents accidents, but a session can turn it off. To enforce read-only access, use a database user that
 # has only the `select` privilege. The reader endpoint may also point to the writer briefly after a failover [3.12].
 
@@ -506,7 +507,7 @@ sell(100, new_endpoint)
 # %% check="03.7"
 lab.check("03.7")
 
-# %% [markdown]
+# %% [markdown] explains="03.7"
 # On AWS, you then have to stop and start the cluster for TLS to work with the new names [3.22]. The next part gives the
 # cluster its old name back, and adds a reader.
 
@@ -579,7 +580,7 @@ sell_seats(write_host, read_host)
 # %% check="03.8"
 lab.check("03.8")
 
-# %% [markdown]
+# %% [markdown] explains="03.8"
 # Use the reader endpoint for reads that can be a moment behind, such as those of the lobby's screens. Lesson 17 has more ways to avoid stale
 # reads.
 

@@ -104,10 +104,11 @@ storage.wait_for_commit(commit)
 # %% check="04.1"
 lab.check("04.1")
 
-# %% [markdown]
+# %% [markdown] explains="04.1"
 # On the map, `c1` and `c2` are down, and commits still succeed. That holds for any two nodes [1.5]. The writer doesn't
 # even have to detect the failure: it only waits for the first four replies.
-#
+
+# %% [markdown]
 # ## 2 · A third node fails
 #
 # The AZ is still down. Now a node in another AZ fails too, which leaves three. Both instances are healthy.
@@ -164,10 +165,11 @@ lab.check("04.2")
 # reader shows measurement 2 before it's confirmed, because the lab's reader gets its log from the writer. On Aurora, a
 # reader applies nothing beyond the VDL [2.38].
 
-# %% [markdown]
+# %% [markdown] explains="04.2"
 # There was no error, and nothing was lost [1.5]. The commit simply waited for a fourth reply. The reader doesn't count
 # as a copy: it only uses the log to update its cache [1.3].
-#
+
+# %% [markdown] tags=["lead-in"]
 # Bring back all AZs and nodes:
 
 # %%
@@ -223,7 +225,7 @@ storage.plot_commits()
 # %% check="04.3"
 lab.check("04.3")
 
-# %% [markdown]
+# %% [markdown] explains="04.3"
 # A commit takes as long as the **fourth**-fastest node, so the two slowest never matter. With the single standby in
 # lesson 02, every commit waits for that one machine.
 
@@ -293,10 +295,10 @@ weather.query("""select (pgcl - '0/0')::bigint as pgcl, storage_node as is_the_s
 # %% check="04.4"
 lab.check("04.4")
 
-# %% [markdown]
+# %% [markdown] explains="04.4"
 # Measurement 13 is still waiting because it's above the PGCL: only three nodes have it.
 
-# %% [markdown]
+# %% [markdown] tags=["lead-in"]
 # A large volume has many protection groups, so the map shows two more positions. Up to the **VCL** (volume complete
 # LSN), the log has no gap in any group [2.24]. One change can take several records, so the VCL may fall in the
 # middle of a change. The **VDL** (volume durable LSN) is the end of the last complete change. A crash keeps the log up to there
@@ -389,7 +391,7 @@ print("VCL:", vcls, " VDL:", vdls)
 # %% check="04.5"
 lab.check("04.5")
 
-# %% [markdown]
+# %% [markdown] explains="04.5"
 # If the VCL were the lowest PGCL, an idle group would hold back the whole volume [2.25].
 
 # %% [markdown]
@@ -447,7 +449,7 @@ print("These designs follow the rules:", kept)
 # %% check="04.6"
 lab.check("04.6")
 
-# %% [markdown]
+# %% [markdown] explains="04.6"
 # No design with three copies passes. The smallest one that does has **six** copies, with quorums of four and three.
 # These quorums come from AWS's papers on Aurora, from 2017 and 2018 [1.7].
 
@@ -495,7 +497,7 @@ segment = 10
 # %% check="04.7"
 lab.check("04.7")
 
-# %% [markdown]
+# %% [markdown] explains="04.7"
 # During an AZ outage, four copies are left. The read quorum is lost only if two more fail, the second *while the first
 # is being repaired*. So a repair that's ten times as fast cuts the risk tenfold. That's why Aurora uses small segments
 # [2.3].
@@ -567,7 +569,7 @@ print(faster, at_database, at_a_node, most)
 # %% check="04.8"
 lab.check("04.8")
 
-# %% [markdown]
+# %% [markdown] explains="04.8"
 # The paper rounds these down to 35, 7.7 and 46 [2.2]. Aurora needs so few I/Os because log records are small, and many
 # fit into one request. A page is always written in full, however little of it has changed.
 
@@ -635,7 +637,7 @@ dollars = 100 * 0.10
 # %% check="04.9"
 lab.check("04.9")
 
-# %% [markdown]
+# %% [markdown] explains="04.9"
 # "Six copies of your data" is a simplification. As of 2018, the **log** is stored six times, but the **pages** only
 # three times [2.55] [2.57]. You pay for one copy [8.1], and the traffic between storage nodes is free [8.32].
 
@@ -686,7 +688,7 @@ lab.restore_storage(WRITER)
 # %% check="04.10"
 lab.check("04.10")
 
-# %% [markdown]
+# %% [markdown] explains="04.10"
 # Commits stop at the third failure, whichever nodes you choose. Queries were answered each time.
 #
 # **The lab can't show a read that waits for storage.** Its instances keep all pages in their own files, so they'd
@@ -733,12 +735,12 @@ lab.restore_storage(WRITER)
 # %% check="04.11"
 lab.check("04.11")
 
-# %% [markdown]
+# %% [markdown] explains="04.11"
 # The reader became the writer only when the third node was back. Aurora waits for the read quorum rather than risk
 # losing a confirmed commit [2.41]. On AWS, you wouldn't have to bring back the fourth node: the storage
 # rebuilds it from the other three [2.43].
 
-# %% [markdown]
+# %% [markdown] explains="04.11"
 # At work, this lesson settles two questions:
 #
 # - **Do you need a reader to keep your data safe?** No. The volume has six copies, however many instances there are

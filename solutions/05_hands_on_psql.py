@@ -90,7 +90,7 @@ lab.predict("05.1", choice)
 # %% check="05.1"
 lab.check("05.1")
 
-# %% [markdown]
+# %% [markdown] explains="05.1"
 #  **Predict.** `create-db-instance` has no option for the role. What makes an instance the writer?
 #
 # - **a** its name: the first in the alphabet
@@ -304,7 +304,7 @@ lab.predict("05.5", choice)
 # %% check="05.5"
 lab.check("05.5")
 
-# %% [markdown]
+# %% [markdown] explains="05.5"
 # The code `25006` usually means that you're connected to a reader.
 
 # %% [markdown]
@@ -350,7 +350,7 @@ lab.predict("05.6", choice)
 # %% check="05.6"
 lab.check("05.6")
 
-# %% [markdown]
+# %% [markdown] explains="05.6"
 # Each **DNS** lookup returns a random reader [3.10]. On AWS, it's cached for 5 seconds, its **TTL** (time to live)
 # [3.16].
 
@@ -487,7 +487,7 @@ lab.predict("05.9", choice)
 # %% check="05.9"
 lab.check("05.9")
 
-# %% [markdown]
+# %% [markdown] tags=["lead-in"]
 # A read-only program needs a database user without write privileges. Add the readers again:
 
 # %%
@@ -597,7 +597,7 @@ lab.check("05.11")
 # fault, whose insert isn't stored. Afterward, ask why the program closes its connection after any error: a
 # cached DNS answer can send it to the old writer, which is now a reader and refuses the insert.
 
-# %% [markdown]
+# %% [markdown] tags=["lead-in"]
 # Run this, and press **Step through the failover** to see what your program went through.
 
 # %%
@@ -825,7 +825,7 @@ lab.check("05.14")
 # %% check="05.15"
 lab.check("05.15")
 
-# %% [markdown]
+# %% [markdown] tags=["lead-in"]
 # To delete the instances, you need their names, and AWS chose the writer's. This lists them. `True` marks the writer.
 
 # %% language="bash"
@@ -862,7 +862,7 @@ lab.check("05.15")
 # %% check="05.16"
 lab.check("05.16")
 
-# %% [markdown]
+# %% [markdown] tags=["lead-in"]
 # **How do you know that nothing is left?** List the clusters, the instances and the snapshots. If all three lists are
 # empty (`[]`), Aurora costs you nothing more in this Region.
 

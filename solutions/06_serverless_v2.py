@@ -118,7 +118,7 @@ ferry.wait_until_available()
 # %% check="06.1"
 lab.check("06.1")
 
-# %% [markdown]
+# %% [markdown] explains="06.1"
 # An instance is serverless if its class is `db.serverless`. Don't use `EngineMode="serverless"`: that was Serverless
 # v1, which AWS has retired [5.1] [5.23].
 
@@ -197,7 +197,7 @@ print("peak:", peak, "ACUs, utilization in percent:", share)
 # %% check="06.2"
 lab.check("06.2")
 
-# %% [markdown]
+# %% [markdown] explains="06.2"
 # Capacity rises quickly, without a restart, and falls gradually [5.6]. `ACUUtilization` is a percentage of the
 # **maximum** [5.21], so at 100%, the instance can't grow any further. If it then runs out of memory, it restarts
 # [5.25].
@@ -264,7 +264,7 @@ ferry.query("show max_connections")
 # %% check="06.3"
 lab.check("06.3")
 
-# %% [markdown]
+# %% [markdown] explains="06.3"
 # A new range applies immediately, but the connection limit changes only at the next reboot [5.11]. The higher minimum
 # also doubles the cost of each idle hour, so go back to the smaller range.
 
@@ -328,7 +328,7 @@ print(peaks)
 # %% check="06.4"
 lab.check("06.4")
 
-# %% [markdown]
+# %% [markdown] explains="06.4"
 # A reader in tier 0 or 1 must be ready to take over, so it's always at least as large as the writer [5.8]. With the
 # default tier, an idle reader therefore costs as much as the writer [5.9]. A reader in tiers 2 to 15 scales with its
 # own load, from the same minimum. That's cheaper, but it has to scale up after a failover.
@@ -416,7 +416,7 @@ app.print_pause_events()
 # %% check="06.5"
 lab.check("06.5")
 
-# %% [markdown]
+# %% [markdown] explains="06.5"
 # A snapshot doesn't resume an instance. Any connection attempt does, because only a running instance can check a
 # password [5.17]. So a frequent health check keeps a cluster from pausing, and so does a connection pool with idle
 # connections [5.18]. A scheduled `pg_cron` job doesn't: it's skipped [5.17].
@@ -483,7 +483,7 @@ app.wait_until_paused("ferry-1")
 # %% check="06.6"
 lab.check("06.6")
 
-# %% [markdown]
+# %% [markdown] explains="06.6"
 # Any open connection prevents pausing. So does RDS Proxy (AWS's managed connection pool). The writer also keeps running
 # with logical replication, in a global database (lesson 10), if any instance is provisioned, or if any reader is running
 # [5.18].
@@ -535,7 +535,7 @@ timeout = 60
 # %% check="06.7"
 lab.check("06.7")
 
-# %% [markdown]
+# %% [markdown] explains="06.7"
 # The instance resumes even if the client has given up, so a later attempt succeeds. Give your clients a long timeout
 # and retries [5.15]. In psycopg, that's `psycopg.connect(..., connect_timeout=60)`.
 
@@ -582,7 +582,7 @@ print(cheaper)
 # %% check="06.8"
 lab.check("06.8")
 
-# %% [markdown]
+# %% [markdown] explains="06.8"
 # For the same memory, serverless costs 3.7 times as much as a `db.r6g.large`. So it's cheaper only if its **average**
 # capacity is below 27% of that instance's size, or 2.2 of 8 ACUs [5.24]. That compares on-demand prices, with an
 # instance that runs all day. Even an idle instance at 0.5 ACUs costs \$43.80 a month (2026-07) [8.58].
@@ -720,14 +720,14 @@ provisioned = 1.038 * 730 * 2
 # %% check="06.10"
 lab.check("06.10")
 
-# %% [markdown]
+# %% [markdown] explains="06.10"
 # The load is uneven, which suits serverless. But the working set needs a high minimum, and you pay for that all day. So
 # choose provisioned instances here. At work, consider the newer `db.r8g`, which costs about 6% more (2026-03) [8.18].
 #
 # Serverless wins if the working set is small and the peaks are short, or if the database can pause. For your own app,
 # add a margin, because capacity falls gradually after each peak.
 
-# %% [markdown]
+# %% [markdown] explains="06.10"
 # That's only the instances. Lesson 09 adds storage, I/O and backups. Keep your average billed ACUs for it. If you
 # then choose I/O-Optimized storage, check your budget again: its ACU-hour costs a third more [8.3].
 

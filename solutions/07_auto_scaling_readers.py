@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "07"
 #     title: Auto-scaling readers
-#     minutes: 50
+#     minutes: 55
 #     objectives:
 #       - set up a target tracking policy for a cluster's readers
 #       - predict how many readers it adds, and which ones it removes
@@ -131,7 +131,7 @@ print("The alarms:", [alarm["StateValue"] for alarm in alarms["MetricAlarms"]])
 # %% check="07.1"
 lab.check("07.1")
 
-# %% [markdown]
+# %% [markdown] explains="07.1"
 # The metric is an average over the **readers**. Without a reader, the alarms have no data, so the policy never acts
 # [6.5], and you get no error. Load on the writer never triggers scaling [6.6]. In production, keep at least one reader.
 #
@@ -186,7 +186,7 @@ app.watch(4)
 # %% check="07.2"
 lab.check("07.2")
 
-# %% [markdown]
+# %% [markdown] explains="07.2"
 # The connections were still on the writer, where the metric doesn't count them. Once they had reconnected, the average
 # over **all** readers was 4 [6.4], so the desired number was 2 × 4 ÷ 2 = 4.
 #
@@ -246,7 +246,7 @@ print(auto_scaled_names, reader_settings)
 # %% check="07.3"
 lab.check("07.3")
 
-# %% [markdown]
+# %% [markdown] explains="07.3"
 # New readers get the writer's instance class. Their promotion tier is 15, which makes them the last choice in a
 # failover [6.7]. For serverless instances, AWS's guide rules auto scaling out: create those readers in advance [6.17].
 
@@ -298,7 +298,7 @@ print(high, low, low_of_70)
 # %% check="07.4"
 lab.check("07.4")
 
-# %% [markdown]
+# %% [markdown] explains="07.4"
 # Scale-out is fast, scale-in is slow, and nothing happens between the two thresholds. That keeps the number of readers
 # stable. These values come from user reports: the high alarm's were observed on Aurora, and the low alarm's on other
 # services. AWS doesn't guarantee them, and tells you not to edit the alarms [6.10].
@@ -372,7 +372,7 @@ lab.map("rail")
 # %% check="07.5"
 lab.check("07.5")
 
-# %% [markdown]
+# %% [markdown] explains="07.5"
 # The average was 2 before, and it's 2 now, so the policy can't tell the difference. But now every reader has
 # connections, though rarely the same number: the reader endpoint doesn't look at their load [3.10].
 #
@@ -431,7 +431,7 @@ app.watch(6)
 # %% check="07.6"
 lab.check("07.6")
 
-# %% [markdown]
+# %% [markdown] explains="07.6"
 # A cooldown doesn't block a scale-out if the new desired count is **higher** than the last one [6.9]. If the load keeps
 # growing, so does the number of readers. To cap the bill, use `MaxCapacity`.
 
@@ -491,7 +491,7 @@ lab.predict("07.7", choice)
 # must still be able to grow to six readers.
 #
 # `scaling` has the methods `describe_scaling_policies`, `describe_scalable_targets` and `describe_scaling_activities`.
-# Each needs `ServiceNamespace="rds"`.
+# Each needs `ServiceNamespace="rds"`. A response is long, so print it with `pprint`, from the module of that name.
 
 # %% exercise="07.7"
 ### BEGIN SOLUTION
@@ -506,13 +506,12 @@ response = scaling.register_scalable_target(
 ### END SOLUTION
 
 # %%
-app.watch(2)
-print(sorted(rail.readers()))
+app.watch_scale_in()
 
 # %% check="07.7"
 lab.check("07.7")
 
-# %% [markdown]
+# %% [markdown] explains="07.7"
 # Auto scaling **removes only the readers that it added** [6.8]. You pay for the others until you delete them.
 #
 # Here, the minimum was the cause. At work, go through these:
@@ -598,12 +597,13 @@ except scaling.exceptions.ClientError as error:
 # %% check="07.8"
 lab.check("07.8")
 
-# %% [markdown]
+# %% [markdown] explains="07.8"
 # The API rejects only invalid settings. A target of 0.6% CPU is valid, and would keep the cluster at its maximum.
 # Suspended scaling and `DisableScaleIn` are valid, too.
 #
 # In the lab, one policy is enough to trigger a scale-out, but all policies have to agree on a scale-in.
-#
+
+# %% [markdown]
 # ## Clean up
 #
 # Deregister the target first, so that auto scaling adds no more readers. `rail.delete()` skips the final snapshot.

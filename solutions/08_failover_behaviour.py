@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "08"
 #     title: Failover behavior
-#     minutes: 55
+#     minutes: 70
 #     objectives:
 #       - predict which reader is promoted, and change that
 #       - measure a client's downtime, and shorten it with the right settings
@@ -94,18 +94,23 @@ print("The writer is", toll.writer())
 # Then make the largest instance the writer, and make `toll-3` Aurora's last choice. Keep all three instances. The writer
 # could crash again while you work, and that must not bring `toll-3` back.
 #
-# These calls fail over, and change a setting:
+# You need two steps. Decide on their order:
 #
-# ```python
-# rds.failover_db_cluster(DBClusterIdentifier="toll")
-# while toll.writer() == "toll-3":
-#     time.sleep(1)
-# ```
+# - **Change a setting.** Add the setting to this call.
 #
-# ```python
-# rds.modify_db_instance(DBInstanceIdentifier=..., ApplyImmediately=True)  # add the setting
-# toll.wait_until_available()
-# ```
+#   ```python
+#   rds.modify_db_instance(DBInstanceIdentifier=..., ApplyImmediately=True)
+#   toll.wait_until_available()
+#   ```
+#
+# - **Fail over.**
+#
+#   ```python
+#   rds.failover_db_cluster(DBClusterIdentifier="toll")
+#   while toll.writer() == "toll-3":
+#       time.sleep(1)
+#   toll.wait_until_available()
+#   ```
 #
 # The loop waits for the result. On AWS, a waiter can return before the failover has begun [4.23].
 
@@ -127,7 +132,7 @@ print("The writer is", toll.writer())
 # %% check="08.1"
 lab.check("08.1")
 
-# %% [markdown]
+# %% [markdown] explains="08.1"
 # Each instance has a **promotion tier**, a number from 0 to 15. The default is 1 [4.11], and `toll-3` had 0.
 # Aurora promotes the reader with the lowest tier number and, within a tier, the largest one [4.9]. After five failed
 # attempts, it ignores the tiers [4.10]. So any reader can end up as the writer.
@@ -177,7 +182,7 @@ bridge.plot("planned", "killed")
 # %% check="08.2"
 lab.check("08.2")
 
-# %% [markdown]
+# %% [markdown] explains="08.2"
 # **Every** failover breaks the connections to the writer, even a planned one [3.19]. New connections then fail until
 # the cluster endpoint points to the new writer. Notice that no error message says "failover".
 
@@ -245,7 +250,7 @@ print(story)
 # %% check="08.3"
 lab.check("08.3")
 
-# %% [markdown]
+# %% [markdown] explains="08.3"
 # These events don't say **why** a failover happened: a planned one and a crash look the same. Event 0049 belongs to RDS
 # Multi-AZ, a different product, so an alert on it never fires for Aurora [7.2].
 
@@ -296,7 +301,7 @@ with bridge.measure("keepalives", keepalives):
 #
 # Keep the keepalives, and choose settings so that the client:
 #
-# - finds the new writer through whichever endpoint reaches it first [3.12]
+# - tries a second endpoint if the first doesn't lead to the writer yet [3.12]
 # - doesn't keep an old address, and doesn't stay on a reader
 # - gives up on a silent machine within a few seconds, whether it's connecting or sending
 
@@ -336,7 +341,7 @@ settings = {
 # %% check="08.4"
 lab.check("08.4")
 
-# %% [markdown]
+# %% [markdown] tags=["lead-in"]
 # Now test your settings.
 
 # %%
@@ -346,7 +351,7 @@ with bridge.measure("vanished", settings):
     bridge.vanish_writer()
 bridge.plot("before", "after", "keepalives", "vanished")
 
-# %% [markdown]
+# %% [markdown] explains="08.4"
 # Never cache an Aurora address for more than 5 seconds [3.16] [3.17]. For Java, AWS recommends 1 second [7.11].
 #
 # You need both ways to detect a vanished writer. `tcp_user_timeout` covers a request that never arrives, and keepalives
@@ -437,7 +442,7 @@ toll.query("""select gate, taken_by, count(*), min(car), max(car)
 # %% check="08.5"
 lab.check("08.5")
 
-# %% [markdown]
+# %% [markdown] explains="08.5"
 # The driver replaces the connection, but you have to restore its settings and repeat the statement [7.15]. Inside a
 # transaction, it raises a different error:
 
@@ -456,7 +461,7 @@ session.close()
 release_resources()
 toll.wait_until_available()
 
-# %% [markdown]
+# %% [markdown] explains="08.5"
 # | error | meaning | what to do |
 # |---|---|---|
 # | `FailoverSuccessError` | you have a new connection | restore the settings, and repeat the statement if that's safe |
@@ -506,7 +511,7 @@ toll.query("insert into ticket (car) values (602), (603)")
 # %% check="08.6"
 lab.check("08.6")
 
-# %% [markdown]
+# %% [markdown] explains="08.6"
 # With the default settings [4.22], a failover never loses a commit that Aurora has acknowledged [2.40].
 # But after a connection error, the outcome is **unknown**. If you always retry, some cars pay twice. If you never
 # retry, some don't pay at all. Part 6 solves this.
@@ -591,7 +596,7 @@ bridge.run_day(TABLE, take, PAYMENTS)
 # %% check="08.7"
 lab.check("08.7")
 
-# %% [markdown]
+# %% [markdown] explains="08.7"
 # Only the client knows whether an insert is a retry or a new payment. So the client creates the key. This loop never
 # gives up: part 6 has a better one.
 
@@ -651,7 +656,7 @@ bridge.plot("alone")
 # %% check="08.8"
 lab.check("08.8")
 
-# %% [markdown]
+# %% [markdown] explains="08.8"
 # The data was safe, because it's stored in three AZs [1.2]. But without a reader, Aurora only recreates the writer **in
 # the same AZ**, typically in less than 10 minutes. If that AZ is down, someone has to step in [4.12]. So in
 # production, keep a reader of the same size in another AZ [4.16].
@@ -725,7 +730,7 @@ for number in range(1, 1_000_000):
 # %% check="08.9"
 lab.check("08.9")
 
-# %% [markdown]
+# %% [markdown] explains="08.9"
 # The payment's number is an **idempotency key**: the client picks it before the first attempt, and reuses it in each
 # retry. That makes it safe to retry when the outcome is unknown.
 #
@@ -738,7 +743,7 @@ lab.check("08.9")
 #         session.execute("update account set balance = balance - 250 where car = %s", [car])
 # ```
 
-# %% [markdown]
+# %% [markdown] tags=["lead-in"]
 # To test **your own program**, in any language, make it connect to `DATABASE_URL`, and run it in a terminal:
 #
 #     aurora-lab drill --downtime 30 -- node worker.js

@@ -115,7 +115,7 @@ print("billed:", minutes, "minutes")
 # %% check="09.1"
 lab.check("09.1")
 
-# %% [markdown]
+# %% [markdown] explains="09.1"
 # Billing is per second, with a minimum of ten minutes each time you create, start or resize an instance [8.34]. (The
 # lab's bill uses the lab's clock, which runs faster than yours.)
 
@@ -171,7 +171,7 @@ print_dollars(month, "per month")
 # %% check="09.2"
 lab.check("09.2")
 
-# %% [markdown]
+# %% [markdown] explains="09.2"
 # Even a 60-byte commit costs a full 4 KB unit. Rows in one transaction share units. On a busy system, concurrent
 # commits can share them, too [8.31].
 
@@ -232,13 +232,14 @@ print_dollars({"saved per month": saved})
 # %% check="09.3"
 lab.check("09.3")
 
-# %% [markdown]
+# %% [markdown] explains="09.3"
 # That was one missing index on a 23 MB table. One real team paid \$5,104 a month for I/O alone (2026-07) [8.50].
 #
 # To see your billed I/Os on AWS, look at the cluster's metrics `VolumeReadIOPs` and `VolumeWriteIOPs` in CloudWatch,
 # AWS's monitoring service. Each value is the total for 5 minutes. The instance metric `ReadIOPS` is **not** what you
 # pay for [8.33].
-#
+
+# %% [markdown]
 # ## 3 · An unused index
 #
 # To be safe, a colleague also indexes the column `note`. The next cell does that, and runs a typical day's queries.
@@ -295,10 +296,11 @@ print(with_index, "→", without_index)
 # %% check="09.4"
 lab.check("09.4")
 
-# %% [markdown]
+# %% [markdown] explains="09.4"
 # To add an entry to an index, PostgreSQL first has to read the right index page. The notes are random, so almost every
 # row needs a different page, and most of those aren't cached.
-#
+
+# %% [markdown] tags=["lead-in"]
 # Six optional sections follow. The lesson continues below them, with part 4.
 
 # %% [markdown]
@@ -348,7 +350,7 @@ parcels.query(SIZE)
 # %% check="09.5"
 lab.check("09.5")
 
-# %% [markdown]
+# %% [markdown] explains="09.5"
 # On AWS, the volume shrinks gradually after a `DROP` or `TRUNCATE`, by about 10 TB a day. It doesn't shrink after a
 # `DELETE` [8.35].
 #
@@ -400,7 +402,7 @@ print_dollars(costs)
 # %% check="09.6"
 lab.check("09.6")
 
-# %% [markdown]
+# %% [markdown] tags=["lead-in"]
 # Compare that with the lab's bill. It may be slightly higher, because the instances have kept running.
 
 # %%
@@ -481,14 +483,14 @@ for name, (hourly, hourly_optimized, gb) in CLUSTERS.items():
 # %% check="09.7"
 lab.check("09.7")
 
-# %% [markdown]
+# %% [markdown] tags=["lead-in"]
 # Here are both bills for the cluster with 10 TB. They should cross at your result.
 
 # %%
 hourly, hourly_optimized, gb = CLUSTERS["one r6g.large, 10,000 GB"]
 plot_break_even(hourly, hourly_optimized, gb, break_even_points[1])
 
-# %% [markdown]
+# %% [markdown] explains="09.7"
 # With little data, provisioned instances break even at about 23%. That figure rises with storage, up to 56% [8.37].
 
 # %% [markdown]
@@ -585,7 +587,7 @@ print_dollars(savings)
 # %% check="09.9"
 lab.check("09.9")
 
-# %% [markdown]
+# %% [markdown] explains="09.9"
 # Team A's case is real [8.55]. The other numbers are invented, but the problems are common [8.56] [8.57] [8.58]. Team B
 # never asked for Extended Support: the CLI and API turn it on by default, unlike the console [1.31]. If you opt out,
 # AWS upgrades the cluster for you instead [8.45].
@@ -643,7 +645,7 @@ print_dollars({"storage type": storage_saving, "capacity type": instance_saving}
 # %% check="09.10"
 lab.check("09.10")
 
-# %% [markdown]
+# %% [markdown] explains="09.10"
 # Serverless is cheaper only if it averages less than about 27% of the size of a `db.r6g` that runs all day [5.24]. This
 # workload averages 49%.
 #
@@ -709,13 +711,14 @@ print("per request | page reads:", reads, "| log writes:", writes)
 # %% check="09.11"
 lab.check("09.11")
 
-# %% [markdown]
+# %% [markdown] explains="09.11"
 # The reads depend on what's cached, so measure with production's data and memory. If you can't yet, estimate one request:
 #
 # - **Page reads:** the pages that it needs, times the share that isn't cached. If the data in regular use fits in the
 #   cache, that's close to 0.
 # - **Log writes:** for each commit, its log divided by 4 KB, rounded up. A request that only reads has none.
-#
+
+# %% [markdown]
 # ## 5 · A month's bill
 #
 # | the tracking page in production | |
@@ -868,10 +871,11 @@ compare_storage_types(portal)
 # %% check="09.13"
 lab.check("09.13")
 
-# %% [markdown]
+# %% [markdown] explains="09.13"
 # So price both storage types for each cluster. In one report, 124 of 179 clusters used I/O-Optimized, and only 9 of
 # them needed it [8.53]. You can switch to I/O-Optimized once every 30 days, and back at any time [8.39].
-#
+
+# %% [markdown]
 # ## 7 · Your own application
 #
 # The next cell saves the tracking page's plan next to this notebook. It never overwrites an existing file.

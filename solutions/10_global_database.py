@@ -151,7 +151,7 @@ try_to_sell(ireland.describe()["ReaderEndpoint"], "Aoife")
 # %% check="10.1"
 lab.check("10.1")
 
-# %% [markdown]
+# %% [markdown] explains="10.1"
 # Only the primary has a writer, so Aoife's sale has to go to Oregon. (On AWS, you can turn on **write forwarding**,
 # which lets a secondary forward writes to the primary [9.13].) The global database has its own **global endpoint**,
 # which points to the writer in whichever Region is the primary [3.6]:
@@ -248,10 +248,11 @@ lab.check("10.2")
 # after a write. Keeping the purchase in the user's session works, too. Ask which reads in your learners' applications
 # can be a second out of date, and which can't.
 
-# %% [markdown]
+# %% [markdown] explains="10.2"
 # The cause was **replication lag**: each sale reached Ireland a full second later. A secondary is typically less than a
 # second behind [9.2], so this bug rarely shows up in testing. The fix is called **reading your own writes**.
-#
+
+# %% [markdown]
 # ## 3 · Switchover
 #
 # The band is touring Ireland. A **switchover** is a planned change of primary.
@@ -288,6 +289,7 @@ lab.predict("10.3", choice)
 #    ```
 #
 #    On AWS, this call goes to the current primary's Region [9.21]. The target is the ARN of the new primary.
+#    The lab takes the call in either Region, so it won't tell you if you pick the wrong one.
 # 2. Add a second block that switches back to `oregon`. This time, give `bend` a host that works both before and after
 #    the switchover.
 
@@ -306,10 +308,13 @@ with shop.keep_selling(bend=GLOBAL, cork=GLOBAL):
 # %% check="10.3"
 lab.check("10.3")
 
-# %% [markdown]
+# %% [markdown] explains="10.3"
 # A cluster endpoint stays with its cluster, and a secondary has no writer. Only the global endpoint follows the
 # primary, so have your clients use it from the start.
 #
+# Did your second call go to `rds["ireland"]`? That was the primary's Region by then, and AWS expects it there [9.21].
+
+# %% [markdown]
 # ## 4 · A Region outage
 #
 # It's Saturday evening, and the lag is one second again. 30 fans buy tickets. The shop keeps a receipt, with the seat
@@ -370,7 +375,7 @@ lab.check("10.4")
 # link, and a failover loses data. That makes it a business decision. Who makes it at your company at four in the
 # morning, and do they have the command ready?
 
-# %% [markdown]
+# %% [markdown] explains="10.4"
 # Aurora never fails over to another Region on its own [9.8]. Plan for minutes of downtime (the recovery time objective,
 # or **RTO**), and typically for seconds of lost data (the recovery point objective, or **RPO**) [9.5].
 #
@@ -422,7 +427,7 @@ print(lost)
 # %% check="10.5"
 lab.check("10.5")
 
-# %% [markdown]
+# %% [markdown] explains="10.5"
 # Replication between Regions is **asynchronous**: a commit waits only for the storage in its own Region. Whatever
 # hadn't reached Ireland is lost.
 #
@@ -510,7 +515,7 @@ lab.check("10.6")
 # **10.6.** Ask what this merge would look like for payments, or for inventory. What if tickets had random keys instead
 # of seat numbers? Then the merge raises no conflict, but two people still have the same seat.
 
-# %% [markdown]
+# %% [markdown] explains="10.6"
 # This merge depends on your business rules. Write it before you need it.
 
 # %% [markdown]
@@ -582,9 +587,10 @@ print("The primary is", shop.primary())
 # %% check="10.7"
 lab.check("10.7")
 
-# %% [markdown]
+# %% [markdown] explains="10.7"
 # On AWS, creating that instance takes minutes, which adds to your downtime.
-#
+
+# %% [markdown]
 # ## Optional: fail over while the shop is open
 #
 # Both Regions are up, and the lag is a second. You fail over twice: while a client keeps selling, and then after

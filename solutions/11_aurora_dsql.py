@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "11"
 #     title: Aurora DSQL
-#     minutes: 60
+#     minutes: 70
 #     objectives:
 #       - say which transaction wins when two change the same row and there are no locks
 #       - write a retry loop that never loses a sale or sells a seat twice
@@ -172,9 +172,10 @@ run("create index async on seat (buyer)")
 # %% check="11.1"
 lab.check("11.1")
 
-# %% [markdown]
+# %% [markdown] explains="11.1"
 # DSQL builds indexes in the background. The statement returns the ID of a job, whose status is in `sys.jobs` [10.22].
-#
+
+# %% [markdown]
 # ## 2 · Two transactions, one row
 #
 # Ann and Ben both update seat 7. On Aurora, Ann's update would lock the row, and Ben would wait for her to commit.
@@ -236,7 +237,7 @@ commit("Ann", ann)
 # %% check="11.2"
 lab.check("11.2")
 
-# %% [markdown] picture="11_at_commit.png"
+# %% [markdown] explains="11.2" picture="11_at_commit.png"
 # ![Two timelines. Ann begins and writes. Ben begins, writes and commits. When Ann commits, her row has changed since
 # she began, so she gets OC000](attachment:11_at_commit.png)
 #
@@ -245,7 +246,8 @@ lab.check("11.2")
 # `OC000`. The first to **commit** wins [10.10].
 #
 # This is called **optimistic concurrency control**. It assumes that conflicts are rare. What if they aren't?
-#
+
+# %% [markdown]
 # ## 3 · Retry after a conflict
 #
 # A sale finds the first free seat, assigns it, and records the payment. `sell` runs a sale and commits it.
@@ -335,11 +337,12 @@ lab.check("11.3")
 # and the customer has no seat. Ask what else their transactions do at work. An email or a call to another
 # service would be repeated, too.
 
-# %% [markdown]
+# %% [markdown] explains="11.3"
 # A retry repeats the whole transaction, including the **read**, because the seat may be gone. So keep anything that
 # must not happen twice, such as sending an email, outside the loop. Raise the error after a limited number of attempts,
 # and use **backoff**: a random pause that grows [10.10].
-#
+
+# %% [markdown]
 # ## 4 · Avoid hot rows
 #
 # The clients conflict because they all want the **first** free seat. Let each one pick a random seat instead:
@@ -425,10 +428,11 @@ lab.check("11.4")
 # **11.4.** Ask for examples of hot rows in their own systems: a balance, an inventory count, the next invoice number.
 # Spreading the counter over many rows, and summing them in the view, is also a correct answer.
 
-# %% [markdown]
+# %% [markdown] explains="11.4"
 # On Aurora, a hot row causes a lock queue. On DSQL, it causes wasted work. Where you can, **insert a row instead of
 # updating a shared one**, and count when you read.
-#
+
+# %% [markdown]
 # ## 5 · Write skew
 #
 # Tonight, Ann and Ben are the security guards. The rule is that at least one of them stays on duty. Before leaving,
@@ -490,11 +494,12 @@ tickets.let_guards_leave(may_leave)
 # %% check="11.5"
 lab.check("11.5")
 
-# %% [markdown]
+# %% [markdown] explains="11.5"
 # In PostgreSQL, `for update` takes a lock, and others wait. In DSQL, nobody waits: one of the commits fails instead.
 # Look for write skew wherever a rule spans several rows, such as "at least one" or "never below zero across all
 # accounts".
-#
+
+# %% [markdown]
 # ## Optional: load data
 #
 # The shop has 10,000 existing customers to import.
@@ -554,7 +559,7 @@ run("select count(*) from customer")
 # %% check="11.6"
 lab.check("11.6")
 
-# %% [markdown]
+# %% [markdown] explains="11.6"
 # A batched load can fail halfway. In production, make it idempotent, for example with
 # `insert ... on conflict do nothing`.
 
@@ -612,7 +617,7 @@ sales = 0.26 * 730 / (8 / 1_000_000) / dpus
 # %% check="11.7"
 lab.check("11.7")
 
-# %% [markdown]
+# %% [markdown] explains="11.7"
 # That's about 150 sales a second, all month long, in one Region. A shop that's only busy on Friday nights never gets
 # close. With two Regions, you pay for each write twice [10.34].
 #

@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "12"
 #     title: Backups and encryption
-#     minutes: 60
+#     minutes: 65
 #     objectives:
 #       - undo a mistake with a point-in-time restore, and keep the changes that came after it
 #       - say which backups survive a cluster's deletion, and what they cost
@@ -105,11 +105,13 @@ friday = lab.cluster("library-friday")  # you'll create this cluster in 12.1
 # %% [markdown]
 # The backup isn't there. AWS keeps it in its own buckets, so you can only use it through the RDS API [11.1].
 #
-# **Predict.** You restore to the second before the mistake. Where will the 60 loans be?
+# A restore always creates a new cluster.
 #
-# - **a** in `library`, which goes back to how it was at that second
-# - **b** in `library`, next to the 20 new ones
-# - **c** in a new cluster
+# **Predict.** You restore to the second before the mistake. Which loans will the new cluster have?
+#
+# - **a** all 80: the restore takes back only the mistake
+# - **b** those of the last daily backup, so perhaps none
+# - **c** the first 60, but none of the 20 that came later
 
 # %% predict="12.1"
 choice = "?"
@@ -150,7 +152,7 @@ lab.check("12.1")
 # time by hand has to watch the time zone, because a `datetime` without one is taken as UTC. Ask who has ever tested a
 # restore at work, and how long it took.
 
-# %% [markdown]
+# %% [markdown] explains="12.1"
 # A restore never changes the source cluster. It creates a new one, with new endpoints and no instance. Its parameter
 # group and security groups are the defaults, unless you name your own [11.3]. It took seconds here, but on AWS it can
 # take hours [12.17]. Time a restore of your own database before you need one.
@@ -192,7 +194,7 @@ library.query("select count(*), min(number), max(number) from loans")
 # %% check="12.2"
 lab.check("12.2")
 
-# %% [markdown]
+# %% [markdown] explains="12.2"
 # That's the usual way to recover from a mistake: restore to a separate cluster, and copy back what's missing. There's
 # no downtime. For a large table, use `copy`, as shown under "Commands to use at work".
 
@@ -237,7 +239,7 @@ for item in rds.describe_db_cluster_snapshots(SnapshotType="manual")["DBClusterS
 # %% check="12.3"
 lab.check("12.3")
 
-# %% [markdown]
+# %% [markdown] explains="12.3"
 # Automated backups are deleted with their cluster, unless you pass `DeleteAutomatedBackups=False`. Even then,
 # they expire with the retention period. A stopped cluster starts again after 7 days [1.28]. Only manual snapshots
 # stay, and are billed, until someone deletes them [11.5]. In production, always take a final snapshot.
@@ -283,10 +285,11 @@ monthly = 12 * 200 * 0.021
 # %% check="12.4"
 lab.check("12.4")
 
-# %% [markdown]
+# %% [markdown] explains="12.4"
 # For recent restore points, use the automated backup, which can go back up to 35 days [11.1]. Use snapshots for what
 # you have to keep longer.
-#
+
+# %% [markdown]
 # ## 5 · Clones
 #
 # A developer wants to test a large update on real data. This cell creates a 20 MB table for that. It then reads the
@@ -354,11 +357,12 @@ print(fresh, "MB before the update, and", changed, "MB after it")
 # %% check="12.5"
 lab.check("12.5")
 
-# %% [markdown]
+# %% [markdown] explains="12.5"
 # A clone shares its source's storage pages, and a page is copied only when one side changes it. This is called
 # **copy-on-write**. Each cluster pays for its own changes and instances [11.9], so even a large database is cheap to
 # clone. A volume can have 15 such clones. If you ask for another, you get a full copy [11.8].
-#
+
+# %% [markdown] tags=["lead-in"]
 # Now delete the clone:
 
 # %%
@@ -380,11 +384,13 @@ for name in ("StorageEncrypted", "StorageEncryptionType", "KmsKeyId"):
 #
 # The auditor now asks for a **customer managed key**, which the library can disable.
 #
-# **Predict.** How do you move `library` to such a key?
+# A cluster's key can't be changed, so you restore a snapshot under the new one.
 #
-# - **a** call `modify_db_cluster` with the key
-# - **b** restore a snapshot as a new cluster
-# - **c** you can't: encrypted data stays with its original key
+# **Predict.** Afterward, the library disables its new key. What can still be read?
+#
+# - **a** nothing
+# - **b** the old cluster and its snapshots
+# - **c** everything, until the key is deleted
 
 # %% predict="12.6"
 choice = "?"
@@ -434,10 +440,11 @@ print(moved.query("select count(*) from loans"))
 # %% check="12.6"
 lab.check("12.6")
 
-# %% [markdown]
+# %% [markdown] explains="12.6"
 # A cluster's key is set when you create the cluster, and can't be changed [11.13]. The new cluster doesn't have
 # anything that was written after the snapshot, so in production, stop the writes first.
-#
+
+# %% [markdown]
 # ## 7 · Monday morning
 #
 # A colleague is cleaning up the AWS account. They don't touch anything in RDS.
@@ -481,14 +488,15 @@ lab.check("12.7")
 # that, only a backup can help, and it needs the key, too. Who can delete keys at your company, and who would notice
 # within a week?
 
-# %% [markdown]
+# %% [markdown] explains="12.7"
 # The colleague had disabled the key, and without it, nobody can read the volume. Enabling it isn't enough: you also have
 # to start the cluster.
 #
 # The cluster stays recoverable for **7 days** (but not if it's part of a global database). After that, you can only
 # restore from a backup [11.17]. But backups and snapshots are encrypted with the cluster's key [11.15], so if the key
 # is deleted, nobody can read them either.
-#
+
+# %% [markdown]
 # ## Optional: a branch for each pull request
 #
 # In the library's code, pull request 7 adds a table that lists every title once. Its tests pass, but they run on an
@@ -562,7 +570,7 @@ lab.query(BRANCH, MIGRATION)
 # %% check="12.9"
 lab.check("12.9")
 
-# %% [markdown]
+# %% [markdown] explains="12.9"
 # Aurora has three kinds of copies [17.5]:
 #
 # | | use it for | lifetime |
@@ -571,7 +579,7 @@ lab.check("12.9")
 # | **clone** | a copy that needs readers or backups, or has to handle production load | until you delete it |
 # | **blue/green deployment** | a change to production itself (lesson 15) | until you delete it; the old cluster keeps running after the switchover [16.15] |
 
-# %% [markdown]
+# %% [markdown] explains="12.9"
 # This GitHub Actions workflow creates a branch for each pull request, and deletes it when the pull request is closed:
 #
 # ```yaml

@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "13"
 #     title: Which to choose
-#     minutes: 60
+#     minutes: 65
 #     objectives:
 #       - choose between Aurora MySQL and RDS for MySQL
 #       - match a database to a list of requirements, and find the deciding one
@@ -243,7 +243,7 @@ cheapest = {"payroll": "rds", "canteen": "serverless", "harbor": "io-optimized"}
 # %% check="13.2"
 lab.check("13.2")
 
-# %% [markdown]
+# %% [markdown] explains="13.2"
 # Always ask whether the deciding requirement is really needed. The radio station pays for a second Region because of
 # it. And if the shop also wanted a readable standby, it would get Aurora MySQL. (An RDS Multi-AZ DB cluster, which
 # isn't on our list, would also do [4.3].)
@@ -271,8 +271,8 @@ lab.check("13.2")
 # %% [markdown]
 # **Predict.** You need two production instances, all month. Which is the cheapest suitable pair?
 #
-# - **a** serverless, with 4 ACUs during rush hours and 1 otherwise (1 ACU has 2 GiB [5.1])
-# - **b** `db.t4g.large`, with 8 GiB, a class for development and testing [12.14]
+# - **a** serverless, which follows the load
+# - **b** `db.t4g.large`, with 8 GiB
 # - **c** `db.r6g.large`, with 16 GiB
 
 # %% predict="13.3"
@@ -287,6 +287,8 @@ lab.predict("13.3", choice)
 #
 # A **plan** describes a cluster in the TOML configuration format, so that the lab can price it. This one already has
 # the data and the load, assuming one log write per report. Change the rest to meet all the requirements.
+#
+# One ACU has 2 GiB [5.1]. AWS recommends its T classes only for development and testing [12.14].
 
 # %% exercise="13.3"
 plan = """
@@ -411,7 +413,7 @@ fleet.run_outage_test(report)
 # %% check="13.5"
 lab.check("13.5")
 
-# %% [markdown]
+# %% [markdown] explains="13.5"
 # Aurora kept every **committed** report, even in the first run. But only the client can retry a report that failed.
 # Retrying is safe, because the report's number is an idempotency key, as in lesson 08. If your transaction does more
 # than this insert, skip the rest when the key is already there. In production, retry only connection errors and

@@ -136,7 +136,7 @@ print(stuck, "connections go to", where)
 # %% check="14.1"
 lab.check("14.1")
 
-# %% [markdown]
+# %% [markdown] explains="14.1"
 # The failover dropped every connection [3.19], so the pool opened new ones. DNS still pointed to the old writer, which
 # had come back as a reader [3.13], and rejects writes [7.12]. A pool only replaces connections that are broken or
 # old, and these look fine.
@@ -171,7 +171,7 @@ clients.fail_over_with_stale_dns(sell, "fixed")
 # %% check="14.2"
 lab.check("14.2")
 
-# %% [markdown]
+# %% [markdown] explains="14.2"
 # Now the client rejects a read-only connection immediately, and the pool retries until it reaches the writer. The four
 # orders right after the failover were still lost: as long as DNS points to the old writer, the pool can't get a
 # connection. The setting ends the damage as soon as DNS is correct. Only a retry would save those four.
@@ -313,7 +313,7 @@ clients.run_clients(PROXY, START, "shared")
 # %% check="14.4"
 lab.check("14.4")
 
-# %% [markdown]
+# %% [markdown] explains="14.4"
 # When a client changes the state of its session, as `set` does, the proxy reserves a database connection for that
 # client. This is called **pinning** [7.42]. A limit on the proxy's connections would only have made the pinned clients
 # wait for each other.
@@ -380,7 +380,7 @@ for session in direct + branches:
 # %% check="14.5"
 lab.check("14.5")
 
-# %% [markdown]
+# %% [markdown] explains="14.5"
 # The proxy finds the new writer without DNS, so the problem from part 1 can't happen here. It only disconnects clients
 # that are in a transaction or a statement [7.41], and without `autocommit`, psycopg's first query starts a transaction.
 # Clients must still be able to reconnect: by default, the proxy closes a connection after 30 idle minutes, and always after 24 hours [7.16].
@@ -466,7 +466,7 @@ reports = clients.log_in_twice(login, "reports", meanwhile=twenty_minutes)
 # %% check="14.6"
 lab.check("14.6")
 
-# %% [markdown]
+# %% [markdown] explains="14.6"
 # Tokens are signed locally, without a call to AWS, so create one for **every** connection. A pool can do that, too:
 # since psycopg_pool 3.3, `ConnectionPool(kwargs=login)` calls `login` for each connection that it opens.
 
@@ -575,7 +575,7 @@ if sales == 2:
 # %% check="14.7"
 lab.check("14.7")
 
-# %% [markdown]
+# %% [markdown] explains="14.7"
 # A cache that only expires would leave the checkout locked out until then. AWS's own caching library waits an hour by
 # default [7.60].
 #
@@ -676,7 +676,7 @@ for number in itertools.count(1):
 # %% check="14.9"
 lab.check("14.9")
 
-# %% [markdown]
+# %% [markdown] explains="14.9"
 # Don't ship this loop: it retries every error forever. Lesson 08 ends with a better one.
 #
 # To test **your own program** with expiring tokens, run `aurora-lab drill --sign-in token -- node worker.js`.

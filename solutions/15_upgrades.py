@@ -150,7 +150,7 @@ print(cluster.get("PendingModifiedValues"), cluster["PreferredMaintenanceWindow"
 # %% check="15.1"
 lab.check("15.1")
 
-# %% [markdown]
+# %% [markdown] explains="15.1"
 # The window matters even if you plan no upgrades: by default, Aurora uses it to install minor versions automatically
 # [16.1].
 #
@@ -247,9 +247,10 @@ lab.check("15.2")
 # %%
 scanners.plot_downtime()
 
-# %% [markdown]
+# %% [markdown] explains="15.2"
 # The downtime of a major upgrade depends on your database, so only a rehearsal can tell you what to expect.
-#
+
+# %% [markdown]
 # **Predict.** The morning report is a query that joins two tables. How long does it take on the upgraded clone?
 #
 # - **a** about as long as on `depot`
@@ -307,10 +308,11 @@ lab.check("15.3")
 # %%
 report(rehearsal)
 
-# %% [markdown]
+# %% [markdown] explains="15.3"
 # Don't wait for autovacuum: it only analyzes tables that change a lot. (PostgreSQL 18 can keep most statistics, but
 # AWS's guide still tells you to rebuild them [16.24].)
-#
+
+# %% [markdown] tags=["lead-in"]
 # A major upgrade doesn't update **extensions** either [16.9]. (Some, such as those for PostGIS, must be updated first
 # [16.29].) Find the outdated ones, and update them. At work, do this in every database.
 
@@ -445,14 +447,15 @@ deploy()
 # %% check="15.4"
 lab.check("15.4")
 
-# %% [markdown]
+# %% [markdown] explains="15.4"
 # Now freeze the schema until the switchover. Any change to it leaves the deployment in the state **Replication
 # degraded**, which the lab reports as `INVALID_CONFIGURATION`. You can't repair that: delete the deployment with its
 # green cluster, and start again [16.12].
 #
 # Check your nightly jobs, too: `refresh materialized view` also breaks the deployment, and so does a new partition
 # [16.26]. Freeze privileges as well: `grant` and `revoke` don't reach green [16.33].
-#
+
+# %% [markdown]
 # **Predict.** You switch over while the scanners are writing. What do they notice?
 #
 # - **a** nothing
@@ -501,18 +504,19 @@ lab.check("15.5")
 # %%
 scanners.plot_downtime()
 
-# %% [markdown]
+# %% [markdown] explains="15.5"
 # On AWS, a switchover typically takes under a minute [16.19]. No rows were lost, because Aurora waits for green to
 # catch up [16.14]. The clients didn't need a new host name, either, but one that caches DNS answers would keep writing
 # to blue. Green also has its own resource ID and none of blue's IAM roles, so prepare IAM logins beforehand [16.33].
-#
+
+# %% [markdown] tags=["lead-in"]
 # As in the rehearsal, the upgrade has left an extension outdated. Now that production accepts schema changes, update it:
 
 # %%
 depot.query("alter extension citext update")
 print("Outdated extensions:", len(depot.query(OUTDATED)))
 
-# %% [markdown]
+# %% [markdown] tags=["lead-in"]
 # Could you roll back now? The blue cluster is still running, as `depot-old1`, and still costs money [16.15]. It's also
 # the only one that you can restore to a time before the deployment [16.34]. Scan one more parcel, and compare the two:
 
@@ -524,7 +528,7 @@ for cluster in rds.describe_db_clusters()["DBClusters"]:
         scans = lab.cluster(name).query("select count(*) from scans")[0][0]
         print(f"{name}: version {cluster['EngineVersion']}, {scans} scans")
 
-# %% [markdown]
+# %% [markdown] explains="15.5"
 # The old cluster is already missing rows. Nothing replicates to it, and **there is no command to switch back** [16.28].
 # Choose a rollback plan before you switch over:
 #
@@ -580,10 +584,11 @@ print(cluster.get("PendingModifiedValues"), cluster["PreferredMaintenanceWindow"
 # %% check="15.6"
 lab.check("15.6")
 
-# %% [markdown]
+# %% [markdown] explains="15.6"
 # This is the request that you canceled in Portland. With the right window, it's the best choice. Somebody still has to run
 # `analyze` before Monday morning.
-#
+
+# %% [markdown]
 # ## Clean up
 #
 # This deletes all of the lesson's clusters, snapshots and parameter groups. It skips the final snapshots: never do that

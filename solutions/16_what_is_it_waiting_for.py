@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "16"
 #     title: What is it waiting for?
-#     minutes: 45
+#     minutes: 55
 #     objectives:
 #       - read a plot of database load, and tell what the sessions are waiting for
 #       - find the session or statement that blocks all the others
@@ -121,7 +121,7 @@ lab.check("16.1")
 time.sleep(6)
 lab.plot_load("pizza-1", minutes=0.5)  # before and after
 
-# %% [markdown]
+# %% [markdown] explains="16.1"
 # The table fits in memory, so the lookups never waited for storage. Each one simply scanned 60,000 rows. A larger instance
 # would only have hidden the problem until the table grew again.
 #
@@ -190,9 +190,9 @@ print(pizza.query(SESSIONS))
 # %% check="16.2"
 lab.check("16.2")
 
-# %% [markdown]
+# %% [markdown] explains="16.2"
 # All the tills were waiting, but none of them was the cause. Follow `blocked_by` until you reach a session that isn't
-# blocked itself.
+# blocked itself. Then decide which session of that chain you can end with the least harm. Here, it's the last one.
 #
 # A reboot would have worked, too, but it disconnects every client and hides the cause.
 
@@ -281,7 +281,7 @@ lab.check("16.3")
 time.sleep(5)
 pizza.query(THROUGHPUT)
 
-# %% [markdown]
+# %% [markdown] explains="16.3"
 # A row stays locked from the `update` until the end of the transaction. So do slow work **before** the transaction, and
 # update the hot row **last**. More tills would only have made the lock queue longer.
 
@@ -352,7 +352,7 @@ pizzeria.deploy(scooters=save)
 # %% check="16.4"
 lab.check("16.4")
 
-# %% [markdown]
+# %% [markdown] explains="16.4"
 # `XactSync` means that a session is waiting for Aurora's storage to acknowledge its commit [7.49]. Four of the six
 # copies, which are spread over three Availability Zones, have to respond [1.4]. Unless its CPU or network is saturated,
 # a larger instance doesn't shorten that wait, so commit less often [7.49].
@@ -380,7 +380,6 @@ lab.predict("16.5", choice)
 pizzeria.start_incident(5, seed=16)
 lab.plot_load("pizza-1", minutes=0.12)
 print(pizza.query(SESSIONS))
-lab.reveal("16.5")
 
 # %% [markdown]
 # ### 16.5 Finish the migration
@@ -416,10 +415,13 @@ session.close()
 # %% check="16.5"
 lab.check("16.5")
 
-# %% [markdown]
+# %% [markdown] explains="16.5"
 # Sessions wait for a lock in order, in a **lock queue**. The migration needs an exclusive lock, so it waits for the
 # report. Every later statement waits behind the migration, even if it has no conflict with the report. That's how a
 # tiny schema change can cause an outage.
+#
+# As in 16.2, `blocked_by` leads to a session that isn't blocked: the report. But ending it would waste hours of work,
+# and it blocks no till by itself. The migration is the one to cancel, because it has done nothing yet.
 
 # %% [markdown] tags=["instructor"]
 # **16.5.** This also happens to teams that test their migrations, because a test database has no long reports. Ask
@@ -578,12 +580,13 @@ print("Your messages:", *pages, sep="\n- ")
 # %% check="16.8"
 lab.check("16.8")
 
-# %% [markdown]
+# %% [markdown] explains="16.8"
 # The slot does more harm than keeping WAL. Each transaction that writes gets a 32-bit **transaction ID**. Vacuum has
 # to **freeze** old rows before the IDs **wrap around**, and it can't pass a slot's `catalog_xmin`. At an age of 2.1
 # billion, PostgreSQL refuses all writes [21.2]. AWS recommends an alarm on `MaximumUsedTransactionIDs` at one billion
 # [21.1].
-#
+
+# %% [markdown]
 # **Predict.** You run `vacuum freeze`. What happens to the age of the database `pizza`?
 #
 # - **a** it drops to almost 0
@@ -628,7 +631,7 @@ pizza.query(AGES)
 # %% check="16.9"
 lab.check("16.9")
 
-# %% [markdown]
+# %% [markdown] explains="16.9"
 # `MaximumUsedTransactionIDs` falls with the oldest database. An old open transaction or a forgotten prepared
 # transaction holds vacuum back, too.
 

@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "17"
 #     title: Replica lag and stale reads
-#     minutes: 40
+#     minutes: 50
 #     objectives:
 #       - decide which reads can go to a reader, and which can't
 #       - route reads to readers in SQLAlchemy, without making decisions on stale data
@@ -205,7 +205,7 @@ auction.take_bids(page, "after")
 # %% check="17.2"
 lab.check("17.2")
 
-# %% [markdown]
+# %% [markdown] explains="17.2"
 # Most customers only wait for the replica lag, and the writer gets few extra reads. In a real application, store the
 # position in the customer's web session, and compare it on their next request.
 #
@@ -310,7 +310,7 @@ auction.run_rival_bids(bid, catalog)
 # %% check="17.3"
 lab.check("17.3")
 
-# %% [markdown]
+# %% [markdown] explains="17.3"
 # `bid` makes a decision, so it needs current data. Route per transaction, not per statement. A Django database router
 # that sends every read to a replica has the same bug. There, add `.using("replica")` only to the queries that display
 # something.
@@ -374,7 +374,7 @@ auction.update_and_vacuum()
 # %% check="17.4"
 lab.check("17.4")
 
-# %% [markdown]
+# %% [markdown] explains="17.4"
 # A session on a reader was `idle in transaction`, and could still see the old rows. Each reader reports the oldest
 # transaction whose rows it needs, as `feedback_xmin`. Vacuum keeps those rows, and you can't turn that off [7.52].
 #
@@ -444,7 +444,7 @@ auction.run_report_during_ddl(VISITORS)
 # %% check="17.5"
 lab.check("17.5")
 
-# %% [markdown]
+# %% [markdown] explains="17.5"
 # The visitors no longer wait, but the report is still canceled whenever somebody alters the table.
 
 # %% [markdown]
@@ -468,7 +468,7 @@ auction.run_report_during_ddl(VISITORS)
 # %% check="17.6"
 lab.check("17.6")
 
-# %% [markdown]
+# %% [markdown] explains="17.6"
 # This has a cost. While the report runs, `hammer-3` can fall 30 seconds behind, and vacuum can't remove dead rows. A
 # report that takes hours can still be canceled, so run it on a **clone** (lesson 12), where nothing changes.
 

@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "18"
 #     title: Hands-on with Aurora MySQL
-#     minutes: 50
+#     minutes: 55
 #     objectives:
 #       - import a dump into Aurora MySQL without root privileges
 #       - add a reader, and explain why it doesn't need the binlog
@@ -94,7 +94,7 @@ ready = lab.ensure_mysql(needed=True)
 # %% check="18.1"
 lab.check("18.1")
 
-# %% [markdown]
+# %% [markdown] tags=["lead-in"]
 # Each `%%bash` cell is a new shell, so an `export` wouldn't last. This cell sets the variables for all of them.
 # `$WRITER` is the cluster endpoint, which points to the writer, and `$READER` is the reader endpoint.
 
@@ -105,7 +105,7 @@ os.environ.update(MYSQL_TCP_PORT=str(cluster["Port"]))
 output = ""  # 18.4 stores a result here
 lab.map()
 
-# %% [markdown]
+# %% [markdown] tags=["lead-in"]
 # The first command below connects, and asks which instance answered. The other three are common on self-managed MySQL:
 # a connection without TLS, `set global`, and a MEMORY table. How many of them do you expect to work?
 # (`--no-raise-error` lets the notebook continue after an error.)
@@ -116,10 +116,11 @@ lab.map()
 # mysql -h "$WRITER" -u teacher -e "set global max_connections = 500"
 # mysql -h "$WRITER" -u teacher school -e "create table quick (n int) engine = MEMORY"
 
-# %% [markdown]
+# %% [markdown] explains="18.1"
 # None of them. Version 8.4 requires TLS by default [12.19]. The master user doesn't have the `SUPER` privilege [12.22].
 # And every table uses the InnoDB storage engine, so convert any MyISAM tables before you migrate [12.12].
-#
+
+# %% [markdown]
 # ## 2 · Import a dump
 #
 # Here's a shortened version of what `mysqldump` wrote on the old server:
@@ -169,7 +170,7 @@ lab.reveal("18.2")
 # %% check="18.2"
 lab.check("18.2")
 
-# %% [markdown]
+# %% [markdown] explains="18.2"
 # The `SQL_LOG_BIN` and `GTID_PURGED` lines are for setting up a replica. `mysqldump --set-gtid-purged=OFF` leaves them
 # out.
 #
@@ -296,11 +297,12 @@ print(output)
 # %% check="18.4"
 lab.check("18.4")
 
-# %% [markdown]
+# %% [markdown] explains="18.4"
 # An Aurora reader has no copy of the data to keep up to date, because it reads the writer's volume [12.23]. The writer
 # sends it InnoDB's redo log, but only to refresh its cache [2.38]. So there's no relay log, and you get the lag from a
 # table, not from `show replica status` [12.23].
-#
+
+# %% [markdown] tags=["lead-in"]
 # **The lab differs here.** It runs ordinary MySQL, which can't share a volume. Its reader is an ordinary replica, and
 # its binlog is always on. The second command shows a relay log, which wouldn't exist on AWS:
 
@@ -369,11 +371,12 @@ scenario.run_exam_with_failover(submit)
 # %% check="18.5"
 lab.check("18.5")
 
-# %% [markdown]
+# %% [markdown] explains="18.5"
 # The connection was healthy, but it went to the wrong instance, so a connection pool's `ping` wouldn't have noticed
 # either. AWS's own drivers avoid this problem: they ask the cluster which instance is the writer, instead of relying on
 # DNS [7.13].
-#
+
+# %% [markdown]
 # ## 5 · Backtrack
 #
 # The teachers are entering grades. One of them wants to delete a grade, and forgets the `where`.
@@ -420,7 +423,7 @@ lab.predict("18.6", choice)
 # %% check="18.6"
 lab.check("18.6")
 
-# %% [markdown]
+# %% [markdown] explains="18.6"
 # You keep the same cluster and endpoints. On AWS, a backtrack takes minutes, while a restore can take hours [12.17].
 # But it closes all connections, so stop your applications first. It also rewinds the **whole cluster** [12.11]. If you
 # need the later changes, too, restore to a new cluster instead, as in lesson 12. Backtrack doesn't replace backups: under
@@ -493,10 +496,11 @@ lab.reveal("18.7")
 # %% check="18.7"
 lab.check("18.7")
 
-# %% [markdown]
+# %% [markdown] explains="18.7"
 # There's one more cost. With the binlog on, a backtrack fails unless you force it [12.11], because the warehouse would
 # already have changes that the cluster has undone. Forcing it breaks that replication.
-#
+
+# %% [markdown]
 # ## Clean up
 #
 # This deletes the cluster without a final snapshot. In production, always take one.

@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "19"
 #     title: Hands-on in the console
-#     minutes: 55
+#     minutes: 65
 #     objectives:
 #       - create a cluster, add a reader, fail over and delete in the console
 #       - find a cluster's endpoints, and connect to them with psql
@@ -103,10 +103,11 @@ lab.predict("19.1", choice)
 # %% check="19.1"
 lab.check("19.1")
 
-# %% [markdown]
+# %% [markdown] explains="19.1"
 # Read the code in your answer cell; you don't need to know every option. One click made two calls, and the console
 # named the writer after the cluster [1.29].
-#
+
+# %% [markdown]
 # ## 2 · Compare, and connect
 #
 # **Predict.** The next cell creates a second cluster with the CLI, specifying only a name, an engine and credentials.
@@ -283,7 +284,7 @@ lab.predict("19.5", choice)
 # %% check="19.5"
 lab.check("19.5")
 
-# %% [markdown]
+# %% [markdown] tags=["lead-in"]
 # `$WRITER` still holds the same host name. Check which instance it points to now, and whether any tickets are missing.
 
 # %% language="bash"
@@ -331,7 +332,7 @@ lab.predict("19.6", choice)
 # %% check="19.6"
 lab.check("19.6")
 
-# %% [markdown]
+# %% [markdown] explains="19.6"
 # An instance is offline while its class changes [1.34]. To resize a writer with little downtime, resize a reader, and
 # then fail over to it. If it's your only reader, add a larger one instead.
 
@@ -443,10 +444,11 @@ lab.check("19.8")
 # fault, whose insert isn't stored. Afterward, ask why the program closes its connection after any error: a
 # cached DNS answer can send it to the old writer, which is now a reader and refuses the insert.
 
-# %% [markdown]
+# %% [markdown] explains="19.8"
 # Aurora moves the endpoint, but reconnecting and retrying are your program's job. The primary key makes it safe to send
 # an order again. In production, wait longer after each failure, and give up eventually.
-#
+
+# %% [markdown] tags=["lead-in"]
 # Run this, and press **Step through the failover** to see what your program went through.
 
 # %%
@@ -460,6 +462,7 @@ lab.map("museum")
 
 # %%
 museum = lab.cluster("museum")
+museum.wait_until_available()
 final_writer = max(museum.instances())
 museum.fail_over(final_writer)
 
@@ -506,7 +509,7 @@ lab.predict("19.7", choice)
 # %% check="19.7"
 lab.check("19.7")
 
-# %% [markdown]
+# %% [markdown] tags=["lead-in"]
 # Open **Snapshots** in the console. The final snapshot stays, and AWS bills you for it until you delete it [11.5]. In
 # production, keep it: `--skip-final-snapshot` can leave you with no way back. Here, delete it now; you don't have to
 # record that.

@@ -104,9 +104,10 @@ print("Subnet groups:", [item["DBSubnetGroupName"] for item in subnet_groups])
 # %% check="20.1"
 lab.check("20.1")
 
-# %% [markdown]
+# %% [markdown] explains="20.1"
 # A subnet without such a route is called **private**. To use a third AZ, you would add a private subnet there.
-#
+
+# %% [markdown]
 # **Predict.** The next cell creates the cluster `shop-trial` in your network, and connects with the right password.
 # What happens?
 #
@@ -164,7 +165,7 @@ try_to_connect()
 # %% check="20.2"
 lab.check("20.2")
 
-# %% [markdown]
+# %% [markdown] explains="20.2"
 # A security group drops every packet that no **inbound rule** allows, and a new group has no such rules [19.4]. The
 # server never sees the attempt, so it logs nothing. After a timeout, read the rules first.
 
@@ -229,10 +230,11 @@ lab.reveal("20.3")
 # %% check="20.3"
 lab.check("20.3")
 
-# %% [markdown]
+# %% [markdown] explains="20.3"
 # The usual way is `--no-owner`: the tables then belong to the user who restores them. Keep `--single-transaction` at
 # work, because without it, `pg_restore` carries on after an error.
-#
+
+# %% [markdown]
 # ### 20.4 Give the shop its own role
 #
 # The shop logs in as the master user, so one bug could drop a table. AWS recommends a role with only the privileges
@@ -262,7 +264,7 @@ for host in (trial_host, old_host):
 # %% check="20.4"
 lab.check("20.4")
 
-# %% [markdown]
+# %% [markdown] tags=["lead-in"]
 # A dump contains only the orders that existed when it started. So in a real migration, the shop has to stop taking
 # orders until the restore has finished. The next cell rehearses that, and measures the **downtime**. Afterward, the
 # shop resumes on `shop-old`.
@@ -319,9 +321,10 @@ new.add_instance()
 # %% check="20.5"
 lab.check("20.5")
 
-# %% [markdown]
+# %% [markdown] explains="20.5"
 # At work, plan for `set logged`: it locks the table while it rewrites it [19.9].
-#
+
+# %% [markdown] tags=["lead-in"]
 # The source keeps all WAL that the replica hasn't received, in a **replication slot**. If the copy takes hours, that
 # can fill the source's disk, and stop the shop. So watch these three metrics from the start [19.10]. (The
 # inactive slot `rds_backup` is the lab's own, for its backups. Leave it alone.)
@@ -331,11 +334,11 @@ shop.print_source_metrics()
 lab.query(old_host, "select slot_name, active, restart_lsn from pg_replication_slots")
 
 # %% [markdown]
-# **Predict.** The replica has the shop's data. Can the shop write to it yet?
+# **Predict.** The replica's lag metric reads 0. Is it safe to promote it while the shop is selling?
 #
-# - **a** No: the replica is read-only.
-# - **b** Yes, and the replica forwards the writes to `shop-old`.
-# - **c** Yes, but the writes stay on the replica.
+# - **a** No: it would miss orders.
+# - **b** Yes: a lag of 0 means that it has every order.
+# - **c** Yes: a promotion makes `shop-old` read-only first.
 
 # %% predict="20.6"
 choice = "?"
@@ -409,7 +412,7 @@ lab.check("20.6")
 # %%
 shop.plot_downtime()
 
-# %% [markdown]
+# %% [markdown] explains="20.6"
 # The line is flat during the downtime. With a dump, all data is copied and indexed during that time. With a
 # replica, it was copied beforehand, which can take several hours per terabyte [19.1]. For a shop this small, the dump
 # may be quicker, above all on AWS, where a promotion can take a few minutes [19.3]. Rehearse both.
@@ -509,10 +512,11 @@ shop.wait_for_alarm("shop-old-in-use")
 # remove `shop-old`'s inbound rule, or run `alter role ... nologin` there after the promotion. Both affect only new
 # connections.
 
-# %% [markdown]
+# %% [markdown] explains="20.8"
 # At work, add `AlarmActions` to notify somebody. Better still, remove the old instance's inbound rule at the cutover,
 # so that a forgotten client can't connect. Open connections survive that, so terminate them, too [19.8].
-#
+
+# %% [markdown]
 # ## Clean up
 #
 # This cell deletes everything without a final snapshot. In production, always take one, and keep the old instance

@@ -129,7 +129,7 @@ shop.set_up()  # after a kernel restart, run this cell again
 # %% check="21.1"
 lab.check("21.1")
 
-# %% [markdown]
+# %% [markdown] explains="21.1"
 # Terraform records what it has created in its **state**, the file `terraform.tfstate`. For each plan, it reads those
 # resources from AWS and compares them with your files [20.1]. The state contains the password in plain text, so keep it
 # out of Git [20.7].
@@ -140,7 +140,8 @@ lab.check("21.1")
 # | `~` | update in place | stays |
 # | `-` | destroy | is deleted |
 # | `-/+` | **replace**: destroy, then create | is deleted |
-#
+
+# %% [markdown] tags=["lead-in"]
 # The next cell opens the shop: a client inserts orders in the background. It also saves the **resource ID** that AWS
 # gave the cluster. A replacement would have the same name but a new ID, which is how the checks would detect it.
 
@@ -304,7 +305,7 @@ review_plan = shop.create_plan()
 # %% check="21.3"
 lab.check("21.3")
 
-# %% [markdown]
+# %% [markdown] tags=["lead-in"]
 # When the check passes, apply the plan. Terraform does exactly what the saved plan says, so you get what you
 # reviewed.
 #
@@ -385,7 +386,7 @@ resize_plan = shop.create_plan()
 # %% check="21.4"
 lab.check("21.4")
 
-# %% [markdown]
+# %% [markdown] tags=["lead-in"]
 # Apply the plan, and read on while it runs. A plan shows the same `~` for a new tag as for a change that needs a
 # restart: **it never warns about downtime**. An instance is unavailable while its class changes [1.34], and this is the
 # shop's only one. In production, resize a reader first, and then fail over to it.
@@ -462,7 +463,7 @@ drift_plan = shop.create_plan()
 # %% check="21.5"
 lab.check("21.5")
 
-# %% [markdown]
+# %% [markdown] explains="21.5"
 # The next automatic upgrade would cause the same error. To avoid that, add `engine_version` to `ignore_changes`. Or set
 # `auto_minor_version_upgrade = false` on the instances, and schedule the upgrades yourself.
 
@@ -545,7 +546,7 @@ unlock_plan = shop.create_plan()
 # %% check="21.6"
 lab.check("21.6")
 
-# %% [markdown]
+# %% [markdown] tags=["lead-in"]
 # When the check passes, apply the plan. Editing the file isn't enough, because `terraform destroy` takes these settings
 # from the state.
 
@@ -601,7 +602,7 @@ lab.reveal("21.7")
 # %% check="21.7"
 lab.check("21.7")
 
-# %% [markdown]
+# %% [markdown] tags=["lead-in"]
 # The final snapshot isn't in Terraform's state either. It stays, and AWS bills you for it [11.5]. In production, keep
 # it. Here, delete it once the check has passed, so that you can repeat the lesson. The command prints the status from
 # before the deletion, `available`.
@@ -655,7 +656,7 @@ import_plan = shop.create_plan()
 # %% check="21.8"
 lab.check("21.8")
 
-# %% [markdown]
+# %% [markdown] tags=["lead-in"]
 # At work, add `prevent_destroy`, import the instances too, and read each `->` in the plan before you apply it. If your
 # file omits `deletion_protection` or `iam_database_authentication_enabled`, Terraform turns them off [20.9]. Here, delete
 # the cluster.

@@ -143,6 +143,8 @@ class Exercise:
     """Finds the pid or time that learners may copy from their region. It is different in the grader's region."""
     outages: Sequence[tuple[str, str]] = ()
     """The kind and the name of each fault that the exercise begins with. Its cards don't offer to end them."""
+    only_computes: bool = False
+    """Whether neither the answer nor the check uses the region. It can then be done at any time, without an undo."""
 
     @property
     def lesson(self) -> str:
@@ -169,6 +171,7 @@ def exercise(
     cell_seconds: float = 0.0,
     copied: Copied | None = None,
     outages: Sequence[tuple[str, str]] = (),
+    only_computes: bool = False,
 ) -> Callable[[Check], Exercise]:
     """Turn the decorated check function into an Exercise."""
 
@@ -187,6 +190,7 @@ def exercise(
             cell_seconds,
             copied,
             outages,
+            only_computes,
         )
 
     return decorate

@@ -46,7 +46,7 @@ from aurora_lab.course.display.retry_advice import build_already_exists_card, re
 from aurora_lab.course.exercises import REFUSAL_KEY, Evidence
 from aurora_lab.course.facts import UnknownFactError, load_facts
 from aurora_lab.course.formats.editions import read_edition, select_edition_of_file
-from aurora_lab.course.formats.notebooks import NotebookError
+from aurora_lab.course.formats.notebooks import NotebookError, cell_mark
 from aurora_lab.course.kernel.cell_log import CellLog
 from aurora_lab.course.kernel.definitions import Namespace
 from aurora_lab.course.kernel.kernel_connection import connect_to_region, print_to_stderr
@@ -182,7 +182,9 @@ class Lab(LabHelpers, MySqlHelpers):
             return runner.ask_to_go_back(exercise, title)
         lacks_cell = (standing.is_unfinished or standing.skipped_line) and not standing.is_overtaken
         if standing.is_edited or lacks_cell:
-            return build_not_run_card(title, is_edited=standing.is_edited, skipped_line=standing.skipped_line)
+            return build_not_run_card(
+                exercise, title, is_edited=standing.is_edited, skipped_line=standing.skipped_line
+            )
         record.record_evidence(exercise, self._collect_evidence(metadata))
         if is_being_graded(self._home):  # The request raises unless the check passes.
             self._checker.request(op="check", exercise=exercise)
@@ -407,7 +409,6 @@ class Lab(LabHelpers, MySqlHelpers):
 
         card = set_up_exercise(find_places(), exercise, shell.user_ns, delete_clusters)
         if card.status is Status.PASS:
-            self._lesson_record(exercise).record_set_up(exercise)
             self._cell_log.clear()
             if runner := _find_runner():
                 cells = runner.cells.cells.values()
@@ -529,6 +530,9 @@ class Lab(LabHelpers, MySqlHelpers):
             return
         runner = find_cell_runner(shell)
         cell = runner.current_cell if runner else None
+        if cell and cell.exercise:  # A new kernel hasn't loaded the exercise's own outages yet.
+            with contextlib.suppress(CourseError, CheckerUnavailableError):
+                self._exercise_metadata(cell.exercise)
         intended = self._intended_faults(cell.exercise if cell else "")
         if is_already_exists_error(error):
             is_undone = bool(cell and cell.is_saved)
@@ -672,9 +676,10 @@ class Lab(LabHelpers, MySqlHelpers):
         is_judged = mistake not in MISTAKES_WITHOUT_RETRY
         own = record.entry(exercise)
         failure = self._cell_log.failure_rows(exercise)
-        finding = ("", f"{verdict['seen']} Expected: {verdict['expected']}")
-        rows = [*failure] if self._cell_log.answer_failure(exercise) else [finding, *failure]
-        details = [] if finding in rows or mistake == "no-answer" else [finding]
+        finding = [("", verdict["seen"]), ("Expected", verdict["expected"])]
+        has_stopped = bool(self._cell_log.answer_failure(exercise))
+        rows = [*failure] if has_stopped else [*finding, *failure]
+        details = finding if has_stopped and mistake != "no-answer" else []
         # A check's explanation assumes that the answer ran to its end.
         why = verdict.get("diagnosis" if failure else "explanation")
         blanks = [f"`{name}`" for name in metadata["variables"] if self._namespace().get(name) is ...]
@@ -700,7 +705,10 @@ class Lab(LabHelpers, MySqlHelpers):
                 "If this exercise needs something that you skipped or left unsolved, or that other cells have changed, "
                 f'`lab.set_up("{exercise}")` prepares the databases for it.'
             )
-            is_own_mistake = not failure and (bool(blanks) or mistake in metadata["mistakes"])
+            # Some answer cells fail on purpose as they are handed out.
+            is_own_mistake = (bool(blanks) or mistake in metadata["mistakes"]) and (
+                not failure or self._is_answer_untouched(exercise)
+            )
             (details if is_own_mistake else rows).append(("Out of order?", offer))
         if is_judged:
             rows += self._retry_rows(own.get("tries", 0))
@@ -712,21 +720,20 @@ class Lab(LabHelpers, MySqlHelpers):
         title = f"{exercise} {metadata['title']}: {outcome}"
         return Card(Status.FAIL, title, tuple(rows), (("", "Details"), *details) if details else ())
 
+    def _is_answer_untouched(self, exercise: str) -> bool:
+        runner = _find_runner()
+        sources = {cell.source for cell in runner.cells.cells.values()} if runner else set()
+        answers = (cell for cell in self._read_cells(exercise) if cell_mark(cell).get("role") == "answer")
+        return any(cell_mark(cell)["exercise"] == exercise and cell.source in sources for cell in answers)
+
     def _is_out_of_order(self, record: LessonRecord, exercise: str, standing: Standing | None) -> bool:
         """Return whether the region may not be where the exercise begins, and `set_up` can take it there."""
         entries = record.entries()
         order = _exercises_in_order(record.lesson, [exercise, *entries])
         index = order.index(exercise)
         has_gone_on = any(entries.get(name, {}).keys() & {"passed", "tries"} for name in order[index + 1 :])
-        # A setup may leave out the sections that its exercise doesn't need.
-        has_partial_setup = any(
-            "set_up" in entries.get(name, {}) and not self._metadata.get(name, {}).get("has_full_setup")
-            for name in order[:index]
-        )
         has_gap = standing.has_gap if standing else has_gone_on
-        return self._can_set_up(exercise) and (
-            has_gap or has_partial_setup or ReplayRecord(self._home).has_solved(exercise)
-        )
+        return self._can_set_up(exercise) and (has_gap or ReplayRecord(self._home).has_solved(exercise))
 
     def _retry_rows(self, failures: int) -> list[CardRow]:
         if os.environ.get(CHECK_MODE_ENV_VAR) == "raise":

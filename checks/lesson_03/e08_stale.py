@@ -7,6 +7,9 @@ from .common import CLUSTER, DATABASE, instance_endpoint
 
 FREE_AFTER_TWO_RUNS = 480
 """There are 500 seats. The experiment sells ten, and the answer sells ten more."""
+SALES_PER_RUN = 10
+WRITER_SCANS_SQL = "select n_tup_upd, seq_scan - n_tup_upd from pg_stat_user_tables where relname = 'seats'"
+"""Each instance counts its own scans, and each sale takes one."""
 
 
 def _sell_code(write_host: str, read_host: str, lobby_host: str = "reader_endpoint") -> str:
@@ -43,6 +46,11 @@ def _sell_code(write_host: str, read_host: str, lobby_host: str = "reader_endpoi
             "Nobody decides anything from a screen in the lobby, so it may be a moment behind. Give it the endpoint "
             "that keeps its queries away from the writer, even after a failover.",
         ),
+        "other-page": Wrong(
+            _sell_code("cluster_endpoint", "cluster_endpoint").replace(", read_host)", ", reader_endpoint)"),
+            "The variables are right, but the page didn't use them. Keep the cell's last line, "
+            "`sell_seats(write_host, read_host)`.",
+        ),
         "not-sold": Wrong(
             "write_host = read_host = cluster_endpoint\nlobby_host = reader_endpoint\n",
             "The hosts are right. Keep the cell's last line, `sell_seats(write_host, read_host)`, and read what it "
@@ -62,7 +70,7 @@ def _sell_code(write_host: str, read_host: str, lobby_host: str = "reader_endpoi
     ),
 )
 def check_fresh_reads(region: RegionView, evidence: Evidence) -> Passed:
-    """Check that both hosts are the cluster endpoint, and that seats were sold.
+    """Check that both hosts are the cluster endpoint, that seats were sold, and that the writer served the page.
 
     What the page showed doesn't affect the verdict: on a busy machine, a reader may catch up in time.
     """
@@ -96,6 +104,9 @@ def check_fresh_reads(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "not-sold", f"{free} seats are free.", "Ten sales from the experiment, and ten from your answer."
         )
+    ((sales, reads),) = query_instance(region, writer, DATABASE, WRITER_SCANS_SQL)
+    if sales >= SALES_PER_RUN > reads:  # A crash resets both counters.
+        raise Mistake("other-page", f"{writer}, the writer, didn't get the page's queries.", expected)
     seen = f"Now the page reads from {writer}, the writer, so it sees each sale at once."
     match evidence.get("stale_read"):
         case [shown, actual]:

@@ -18,6 +18,7 @@ def _pgcl_code(expression: str) -> str:
 @exercise(
     "04.4",
     "Compute the PGCL",
+    outages=[("storage-node", name) for name in ("b1", "c1", "c2")],
     hints=[
         "Write down six positions, largest first. Which of them have four nodes reached?",
         "`sorted(scls, reverse=True)` puts the largest first. Python counts from 0.",

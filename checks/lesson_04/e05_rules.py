@@ -31,6 +31,7 @@ def vdl(cpls, complete):
 @exercise(
     "04.5",
     "Fix the VCL and the VDL",
+    only_computes=True,
     hints=[
         "Start with VCL, and work through the third case on paper: all of A's records are safe, but B's record isn't. "
         "What's the last record before the first gap?",

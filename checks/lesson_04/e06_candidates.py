@@ -43,6 +43,7 @@ def good(v, vw, vr):
 @exercise(
     "04.6",
     "Apply four quorum rules",
+    only_computes=True,
     hints=[
         "Each rule is one comparison. If each AZ has a third of the copies, how many are left with one AZ down?",
         "`left = v - v // 3`. Rule 3 compares `left` with `vw`, and rule 4 compares `left - 1` with `vr`. Join all "

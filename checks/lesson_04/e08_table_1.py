@@ -21,6 +21,7 @@ def _ratios_code(
 @exercise(
     "04.8",
     "Compute the paper's ratios",
+    only_computes=True,
     hints=[
         "`faster` comes from the first column, the others from the second. Which of the two figures is larger?",
         "At the database, it's 7.4 to 0.95. One storage node gets a sixth of the 0.95. For `most`, start with 6 "

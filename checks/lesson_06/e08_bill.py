@@ -17,6 +17,7 @@ def _select_days_code(condition: str) -> str:
     "06.8",
     "Find out when serverless is cheaper",
     needs=("06.1",),
+    only_computes=True,
     hints=[
         "What does a `db.r6g.large` cost per day? How many ACU-hours would that buy?",
         "`hours` has each workload's ACU-hours. Multiply them by 0.12, and compare the result with 24 × 0.26.",

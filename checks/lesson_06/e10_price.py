@@ -20,6 +20,7 @@ _PROVISIONED = "provisioned = 1.038 * 730 * 2\n"
     "06.10",
     "Price both options",
     needs=("06.1",),
+    only_computes=True,
     hints=[
         "Start with the billed ACUs of each hour: what the load needs, or the minimum if that's higher.",
         "`billed = [max(acus, minimum) for acus in needed]`. Its average is `sum(billed) / 24`.",

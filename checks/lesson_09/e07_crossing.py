@@ -42,6 +42,7 @@ shares = [share(*each) for each in CLUSTERS.values()]
     "09.7",
     "Calculate the break-even point",
     needs=(),
+    only_computes=True,
     hints=[
         "First calculate how many more dollars I/O-Optimized costs per month. Then find how many I/Os that buys.",
         "The extra cost is the difference in hourly prices × `MONTH`, plus `gb` × the difference in storage prices. "

@@ -31,6 +31,7 @@ totals = [monthly(*each) for each in DESIGNS]
     "09.8",
     "Find the bugs",
     needs=(),
+    only_computes=True,
     hints=[
         "The first design should cost 0.26 × 730 dollars. Why does the function return more?",
         "Both bugs have the same cause: the function checks `optimized` only once.",

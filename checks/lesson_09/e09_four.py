@@ -26,6 +26,7 @@ def _savings_code(
     "09.9",
     "Calculate the savings",
     needs=(),
+    only_computes=True,
     hints=[
         "Each one is a single multiplication. Watch the units: GB, vCPU-hours, ACU-hours, GB in each direction.",
         "A: every snapshot counts as a full 500 GB. B: the vCPUs of both instances. C: two readers, at 6 ACUs each "

@@ -73,6 +73,7 @@ snapshots = [ {{ gb = 300, count = {snapshots} }} ]
     "Find the cheapest plan",
     needs=(),
     points=2,
+    only_computes=True,
     hints=[
         "There are two kinds of instances and two storage types. Price all four combinations with `price_plan`.",
         "`price_plan` returns the total. Each saving is the total of another plan, minus the total of yours.",

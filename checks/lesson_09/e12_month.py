@@ -46,6 +46,7 @@ optimized = {{"compute": {count} * {optimized_hourly} * MONTH, "storage": 800 * 
     "09.12",
     "Calculate the month's bill",
     needs=("09.11",),
+    only_computes=True,
     hints=[
         "Each line is a quantity times its price: instance hours, GB, I/Os, and GB of backups.",
         "The billed backups are 30 days of changes, plus the 60 snapshots that are older than 30 days, at 800 GB "

@@ -75,6 +75,7 @@ WRONG_PLANS = {
     "09.13",
     "Price another application",
     needs=(),
+    only_computes=True,
     hints=[
         "Three numbers take some arithmetic: the average ACUs, the page reads of a search, and the log writes of a "
         "return.",

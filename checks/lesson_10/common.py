@@ -163,7 +163,7 @@ def query_cluster(region: RegionView, cluster: str, query: str, *parameters: Any
             "no-instance",
             f"`{cluster}` has no instance.",
             "An instance that can answer queries.",
-            f"Create one with `{cluster}.add_instance()`.",
+            f'Create one with `{cluster}.add_instance(size="db.r6g.large")`.',
         )
     raise Mistake(
         "not-available",

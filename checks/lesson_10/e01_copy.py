@@ -51,7 +51,7 @@ _CREATE_STANDALONE_IRELAND = (
         "other-class": Wrong(
             _CREATE_GLOBAL
             + CREATE_IRELAND_CODE
-            + 'ireland.add_instance()\ntry_to_sell(ireland.describe()["ReaderEndpoint"], "Aoife")\n',
+            + 'ireland.add_instance(size="db.r8g.large")\ntry_to_sell(ireland.describe()["ReaderEndpoint"], "Aoife")\n',
             "After a failover, this instance takes over Oregon's load, so it should be the same size. Use "
             '`ireland.add_instance(size="db.r6g.large")`.',
         ),

@@ -20,6 +20,7 @@ BREAK_EVEN_SALES = INSTANCE_HOUR_PRICE * MONTH_HOURS / DPU_PRICE / DPUS_PER_SALE
 @exercise(
     "11.7",
     "Find the break-even point",
+    only_computes=True,
     hints=[
         "A sale reads and writes less than the billing minimum.",
         "`dpus`: 0.005 for the time, 2,048 bytes read, 1,024 bytes written. `sales`: what the instance costs a month, "

@@ -57,11 +57,12 @@ def _restore_before_code(entry: int) -> str:
     prediction=Prediction(
         "abc",
         "c",
-        "Every restore creates a new cluster with its own endpoints [11.3]. The old one stays as it is.",
+        "A restore creates a new cluster with everything up to that second, and nothing later [11.3]. The old one "
+        "stays as it is.",
         tempting='**a**. "Restore" sounds like putting something back.',
-        ask="What would happen to the 20 new loans, if it did?",
+        ask="How do you get the 60 old loans and the 20 new ones into one table?",
         question="Kim recorded 60 loans, Pat deleted them by mistake, and Kim made 20 more. You restore the "
-        "cluster `library` to the second before Pat's mistake. Where will the 60 loans be?",
+        "cluster to the second before Pat's mistake. Which loans will the new cluster have?",
     ),
 )
 def check_point_in_time_restore(region: RegionView, _evidence: Evidence) -> Passed:

@@ -13,6 +13,7 @@ MONTHS = 12
     "12.4",
     "Price two snapshot schedules",
     needs=(),
+    only_computes=True,
     hints=[
         "How many snapshots are there after a year, and what size is each one billed at?",
         "Snapshots × GB × dollars per GB-month. That's the price for one month, once they're all there.",

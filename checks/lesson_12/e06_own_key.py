@@ -60,11 +60,12 @@ def _restore_snapshot_code(key_argument: str) -> str:
     prediction=Prediction(
         "abc",
         "b",
-        "You can't change or add a key in place. But you can restore a snapshot under another key [11.13].",
-        tempting="**a**. There's a call to modify a cluster, so why not this?",
+        "You can't change a key in place, but only restore a snapshot under another one [11.13]. The old cluster and "
+        "its snapshots keep their old key.",
+        tempting="**a**. That's what the auditor expects.",
         ask="What has to happen to the old copies, if you change the key because it was compromised?",
-        question="The cluster `library` is encrypted with a key that AWS owns. How do you switch it to a key that "
-        "you can disable?",
+        question="You restore a cluster's snapshot under a new KMS key, and later disable that key. What can still be "
+        "read?",
     ),
 )
 def check_customer_managed_key(region: RegionView, evidence: Evidence) -> Passed:

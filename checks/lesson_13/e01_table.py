@@ -29,6 +29,7 @@ def _feature_table_code(unfixed_line: str) -> str:
 @exercise(
     "13.1",
     "Fix the table",
+    only_computes=True,
     hints=[
         "Take one line at a time, and ask for each name in `CANDIDATES` whether it meets that requirement by itself.",
         "Three of the lines leave out candidates, and one has an extra name. `CANDIDATES` says what the names mean.",

@@ -35,6 +35,7 @@ def _decision_loop_code(condition: str, value: str) -> str:
 @exercise(
     "13.2",
     "Find the deciding requirement",
+    only_computes=True,
     hints=[
         "Start with the shop, and leave out one requirement. What does `choose` return for the other two?",
         "For `cheapest`, price all four setups for each customer. The canteen averages (2 × 8 + 22 × 0.5) / 24 ACUs.",

@@ -37,6 +37,7 @@ def _plan_code(instances: str, days: int = 7) -> str:
 @exercise(
     "13.3",
     "Design the cluster",
+    only_computes=True,
     hints=[
         "Go through the requirements one by one. Which line of the plan does each belong to?",
         "The plan needs a longer `backup_retention_days`, and two instances with the same memory: a writer, and a "

@@ -68,8 +68,8 @@ def _report_code(loop: str, host: str = "WRITER", conflict_clause: str = _ON_CON
         ),
         "raises": Wrong(
             _report_code("while True", conflict_clause="").replace("psycopg.Error", _TRANSIENT_ERRORS),
-            "Those reports arrived twice, and the second insert failed on the primary key. The same happens if a "
-            "retry follows an insert that was stored. Make the insert idempotent, with `on conflict do nothing`.",
+            "An insert fails on the primary key if a report arrives twice, or if a retry follows an insert whose reply "
+            "was lost. Make the insert idempotent, with `on conflict do nothing`.",
         ),
         "one-machine": Wrong(
             'INSTANCE = bikes.instances()[bikes.writer()]["Endpoint"]["Address"]\n'
@@ -143,10 +143,8 @@ def check_az_outage_survived(region: RegionView, _evidence: Evidence) -> Passed:
 
 
 def _list_failed_calls(region: RegionView, first: int, last: int) -> list[int]:
-    """Return the numbers of the reports that were sent twice, and whose call raised an error."""
+    """Return the numbers of the reports whose call raised an error."""
     if query_writer(region, "select to_regclass('failed_call')::text") == [(None,)]:
         return []
     query = f"select distinct number from failed_call where number between {first} and {last} order by 1"
-    return [
-        number for (number,) in query_writer(region, query) if number % DUPLICATE_PERIOD == DUPLICATE_OFFSET
-    ]
+    return [number for (number,) in query_writer(region, query)]

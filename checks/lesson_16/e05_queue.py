@@ -59,7 +59,7 @@ _CANCEL_MIGRATION = """pizza.query(\"\"\"select pg_cancel_backend(pid) from pg_s
         "queued-again": Wrong(
             _NAME_CAUSE + _CANCEL_MIGRATION + 'pizza.query("alter table orders add column gift boolean")\n',
             "While `alter table` waits, it blocks everyone else. It needs a `lock_timeout` of about 300 ms, "
-            "set in the session that runs it.",
+            "set in the session that runs it, and a pause between attempts, in which the tills catch up.",
         ),
     },
     variables=("cause_5",),
@@ -105,5 +105,6 @@ def check_lock_queue_cleared(region: RegionView, evidence: Evidence) -> Passed:
         )
     return Passed(
         f"The tills were waiting for a table lock (`{wait_event}`) behind the {incident.culprit}. The column was "
-        "added, the report is still running, and nobody had to wait long."
+        "added, the report is still running, and the lock queue lasted "
+        f"{longest:.1f} s at most."
     )

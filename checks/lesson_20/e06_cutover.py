@@ -58,10 +58,12 @@ _LAST_ORDER_QUERY = (
     prediction=Prediction(
         "abc",
         "a",
-        "Changes flow only from the source to the replica. It accepts writes once you promote it [19.3].",
+        "The replica is read-only until you promote it, and from then on it gets no more changes [19.3]. The source "
+        "goes on taking orders, whatever the lag was a moment ago.",
         tempting="**b**. It would allow a zero-downtime migration.",
         ask="What could you already test on the replica before the cutover?",
-        question="Can an application write to an Aurora read replica of its RDS instance?",
+        question="An Aurora read replica of your RDS instance reports a lag of 0. Is it safe to promote it while the "
+        "application is writing?",
     ),
 )
 def check_cutover(region: RegionView, _evidence: Evidence) -> Passed:

@@ -14,7 +14,13 @@ from aurora_lab.cli.authoring.outline import (
 )
 from aurora_lab.compat.cluster_methods import RENAMED_METHODS
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.formats.lesson_source import REAL_AWS, is_optional_heading
+from aurora_lab.course.formats.lesson_source import (
+    EXPLANATION,
+    INSTRUCTOR,
+    LEAD_IN,
+    REAL_AWS,
+    is_optional_heading,
+)
 from aurora_lab.course.places import find_places
 from support.course.lesson_sources import load_source
 
@@ -86,3 +92,15 @@ def test_no_given_cell_contains_a_solution(number: str) -> None:
             assert "".join(steps[cell.exercise].solution.split()) not in seen, (
                 f"A given cell above {cell.exercise} contains its solution."
             )
+
+
+def test_text_below_a_check_has_a_role(number):
+    """Up to the next heading or prediction, unmarked text would be on the screen before the learner has tried."""
+    is_below_check = False
+    for cell in load_source(number).cells:
+        if cell.role == "check":
+            is_below_check = True
+        elif cell.role in ("answer", "prediction") or cell.source.startswith(("## ", "### ", "**Predict.**")):
+            is_below_check = False
+        elif is_below_check and cell.kind == "markdown":
+            assert cell.role in (EXPLANATION, INSTRUCTOR) or LEAD_IN in cell.tags, cell.source

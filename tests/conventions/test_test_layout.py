@@ -6,7 +6,7 @@ import re
 
 from support import ROOT, TESTS_FOLDER
 
-OTHER_FOLDERS = {"console/browser", "conventions", "lessons", "platforms", "releases"}
+OTHER_FOLDERS = {"console/browser", "conventions", "jupyter_lab", "lessons", "platforms", "releases"}
 """The folders of tests that mirror no package."""
 
 

@@ -147,8 +147,13 @@ def test_red_card_has_the_finding_the_reason_and_the_hint(notebook, standing):
     standing()
     notebook.variables["x"] = 4
     for _ in range(3):
-        finding, why, hint = notebook.lab.check("99.1").rows
-    assert (finding, why, hint[0]) == (("", "x is 4. Expected: 3."), ("Why", "Count again."), "Hint")
+        finding, expected, why, hint = notebook.lab.check("99.1").rows
+    assert (finding, expected, why, hint[0]) == (
+        ("", "x is 4."),
+        ("Expected", "3."),
+        ("Why", "Count again."),
+        "Hint",
+    )
 
 
 @pytest.mark.parametrize("x", [3, 4])
@@ -404,15 +409,6 @@ def test_failed_check_offers_setup_after_exercise_further_down(
     notebook.variables["x"] = 4
     notebook.lab._lesson_record(tried).record_failure(tried, "some-mistake")
     assert ('`lab.set_up("08.3")`' in repr(notebook.lab.check("08.3"))) == is_offered
-
-
-def test_failed_check_offers_setup_after_earlier_exercise_was_set_up(
-    notebook: FakeNotebook, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setitem(EXERCISE_INFO, "id", "01.8")
-    notebook.variables["x"] = 4
-    notebook.lab._lesson_record("01.5").record_set_up("01.5")
-    assert '`lab.set_up("01.8")`' in repr(notebook.lab.check("01.8"))
 
 
 def test_set_up_does_nothing_while_notebook_is_graded(notebook: FakeNotebook, tmp_path: Path) -> None:

@@ -78,7 +78,15 @@ def test_cards_follow_the_work_and_equal_the_points():
                 break
             if cell.kind == "code" and cell.role == "given":
                 learner.run(cell)
+        first, later = (
+            page.get_by_text(text) for text in ("Aurora confirms an order only", "Why six, two in each")
+        )
+        expect(first).to_be_hidden()
         err_until_the_card_follows(page)
+        expect(first).to_be_visible()
+        expect(later).to_be_hidden()
+        page.locator("details", has=later).locator("summary").press("Enter")
+        expect(later).to_be_visible()
         solve(page, "01.4")
         go_back_from_the_check(page)
 

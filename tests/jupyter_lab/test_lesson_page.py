@@ -99,7 +99,7 @@ def run_cells(page: Page) -> None:
 
     # After the last exercise, the first cell starts the lesson over.
     run_cell(page, given)
-    expect(given).to_contain_text("The lab undid the runs from this cell on, including 00.1.")
+    expect(given).to_contain_text("The lab undid this cell and those below it, including 00.1.")
 
 
 def interrupt(page: Page, source: str) -> None:

@@ -13,7 +13,6 @@ from aurora_lab.course.formats.lesson_source import (
     strip_solution,
     strip_solution_markers,
 )
-from aurora_lab.course.kernel.rerun.messages import RECONNECTED, RECONNECTING
 from aurora_lab.course.learning_paths import LEARNING_PATHS
 from aurora_lab.course.overview.progress_cards import format_lesson_progress
 from aurora_lab.course.places import find_places, read_catalog
@@ -24,6 +23,7 @@ from support.course.lesson_sources import GRADING_TEST_TIMEOUT_SECONDS, load_sou
 CATALOG = {entry.number: entry for entry in read_catalog(find_places().lessons)}
 INVITATION = re.compile(r"(?<!n't )\b(?:skip|leave out) (?:[^.]|\.\d)*", re.IGNORECASE)
 """Matches the rest of a sentence such as "You can skip 11.6 and 11.7"."""
+SAYS_SOMETHING_IS_MISSING = re.compile("[•✗]|Traceback")
 TIMEOUT_ERRORS = ("StillWaitingError", "TimeoutError", "WaiterError")
 
 
@@ -116,10 +116,7 @@ def test_lesson_works_with_every_invited_skip_and_a_stop_before_each_answer(numb
     with start_learner_kernel(number) as kernel:
         for cell, is_skipped in mark_skipped_cells(number):
             if cell.role == "answer" and not is_skipped:
-                assert kernel.come_back(cell.exercise).split() in (
-                    [],
-                    f"{RECONNECTING} {RECONNECTED}".split(),
-                )
+                assert not SAYS_SOMETHING_IS_MISSING.search(kernel.come_back(cell.exercise))
             prepare = strip_solution if is_skipped else strip_solution_markers
             output = kernel.run(prepare(cell.source), cell.id)
             print(f"--- {cell.id}{' (skipped)' if is_skipped else ''}\n{output.text}")

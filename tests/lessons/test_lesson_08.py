@@ -163,7 +163,7 @@ def test_idempotency_key_made_of_purchase_gets_specific_mistake() -> None:
             [(0, True, 1), (1, True, 1), (2, True, 0)],
             r"1 of 2 trials passed. Trial 2 left 0 rows: see `lab.replay\(2\)`",
         ),
-        ([(0, True, 1), (1, False, 1)], "Trial 1 never ended"),
+        ([(0, True, 1), (1, False, 1)], "Trial 1 raised an error, or never ended"),
     ],
     ids=["a trial lost its row", "a trial hung"],
 )

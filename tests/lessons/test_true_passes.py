@@ -61,3 +61,22 @@ def test_setup_removes_the_rds_instances_of_an_earlier_one():
         assert not kernel.answer("02.1").error
         kernel.check("02.1")
         assert set(ProgressLog(kernel.region.home).solved_exercises()) == {"02.1"}
+
+
+def test_retry_that_raises_after_a_lost_reply_fails_wherever_the_outages_fall():
+    answer = """
+stored = set()
+def report(number):
+    while number not in stored:
+        try:
+            with psycopg.connect(host=WRITER, autocommit=True, connect_timeout=5) as session:
+                session.execute("insert into report values (%s, %s)", [number, number % 8])
+            stored.add(number)
+        except (psycopg.OperationalError, psycopg.errors.ReadOnlySqlTransaction):
+            time.sleep(0.05)
+fleet.run_outage_test(report)
+"""
+    with start_learner_kernel("13") as kernel:
+        kernel.solve_up_to("13.5")
+        assert "duplicate key" in kernel.answer("13.5", answer).text
+        assert "raised an error" in kernel.check("13.5")

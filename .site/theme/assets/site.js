@@ -5,3 +5,6 @@ document.querySelector(".expand-all")?.addEventListener("click", ({ target: butt
   spoilers.forEach((spoiler) => (spoiler.open = open));
   button.textContent = open ? "Collapse them again" : "Expand them all";
 });
+
+// On paper, nobody can open a fold.
+addEventListener("beforeprint", () => document.querySelectorAll("details.spoiler").forEach((spoiler) => (spoiler.open = true)));

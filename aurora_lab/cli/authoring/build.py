@@ -41,7 +41,7 @@ from aurora_lab.cli.authoring.publishing import colab_url, read_repository_url
 from aurora_lab.course.checkpoints.checkpoint import run_lesson_setup
 from aurora_lab.course.display.cards import Status, build_unchecked_card
 from aurora_lab.course.exercises import Lesson, load_lesson
-from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats import explanations, notebooks
 from aurora_lab.course.formats.editions import archive_edition, name_edition, read_edition, read_stamp
 from aurora_lab.course.formats.lesson_source import (
     ANSWER_PROMPT,
@@ -170,6 +170,9 @@ def _format_introduction(front_matter: FrontMatter) -> str:
 def _build_cell(cell: SourceCell, source: LessonSource, lesson: Lesson, *, solved: bool) -> Any:
     if cell.kind == "markdown":
         notebook_cell = notebooks.new_markdown_cell(notebooks.protect_dollars(cell.source), id=cell.id)
+        if cell.explains:
+            notebook_cell.source = explanations.fold(notebook_cell.source, cell.explains, is_open=solved)
+            notebook_cell.metadata[explanations.METADATA_KEY] = cell.explains
         if cell.picture:
             notebook_cell["attachments"] = {
                 cell.picture: _read_attachment(source.path.parent / "pictures" / cell.picture)

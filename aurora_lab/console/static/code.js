@@ -13,7 +13,7 @@ export const history = () => store.read("sessionStorage", "history", []);
 
 export function remember(block) {
   if (!block) return;
-  const entry = { ...block.dataset, cli: codeOf(block, "cli"), boto3: codeOf(block, "boto3") };
+  const entry = { ...block.dataset, at: Date.now(), cli: codeOf(block, "cli"), boto3: codeOf(block, "boto3") };
   store.write("sessionStorage", "history", [...history(), entry].slice(-MAX_HISTORY_ENTRIES));
 }
 

@@ -118,7 +118,6 @@ def describe_exercise(exercise: Exercise) -> ExerciseMetadata:
         "variables": list(exercise.variables),
         "mistakes": list(exercise.wrong),
         "outages": list(map(list, exercise.outages)),
-        "has_full_setup": exercise.needs is None,
         "letters": prediction.letters if prediction else "",
         "right": prediction.right if prediction else "",
         "why": prediction.why if prediction else "",

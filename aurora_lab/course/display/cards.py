@@ -91,8 +91,9 @@ class Card:
         """Return the text and HTML forms by MIME type, as a notebook stores them."""
         return {"text/plain": repr(self), "text/html": self._repr_html_()}
 
-    def _repr_mimebundle_(self, **_: object) -> MimeBundle:
-        return self.mime_bundle()
+    def _repr_mimebundle_(self, **_: object) -> MimeBundle | tuple[MimeBundle, dict[str, bool]]:
+        """explanations.js reads the output's metadata."""
+        return (self.mime_bundle(), {"aurora_lab_passed": True}) if self.passed else self.mime_bundle()
 
 
 class DisplayedCard(Card):
@@ -165,14 +166,17 @@ def build_undone_card(exercise: str, title: str) -> Card:
     )
 
 
-def build_not_run_card(title: str, *, is_edited: bool, skipped_line: str = "") -> Card:
+def build_not_run_card(exercise: str, title: str, *, is_edited: bool, skipped_line: str = "") -> Card:
     """Return the card of a check whose answer has been edited, or else needs a given cell above or below it."""
     if is_edited:
         advice = "You have edited your answer since it ran. Run it again."
         return Card(Status.INFO, title, (("", advice),), rerun_button="Run my answer")
     advice = "The cell between your answer and this check hasn't run since your answer did. Run it first."
     if skipped_line:
-        advice = f"The cell above with `{skipped_line}` hasn't run. Run it, and go on from there."
+        advice = (
+            f"The cell above with `{skipped_line}` hasn't run. Run it, and go on from there. If its databases are "
+            f'gone, `lab.set_up("{exercise}")` brings them back.'
+        )
     return Card(Status.INFO, title, (("", advice),))
 
 

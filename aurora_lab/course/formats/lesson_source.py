@@ -5,6 +5,8 @@ The marker after `# %%` gives a cell's role:
     exercise="05.1"     the learner's answer, with the solution between SOLUTION_BEGIN and SOLUTION_END
     predict="05.1"      the learner's prediction before the experiment, also with a solution
     check="05.1"        the call of the check
+    explains="05.1"     (Markdown) what the exercise has shown, which is covered until it has passed
+    tags=["lead-in"]    (Markdown) text below a check that gives nothing away, such as what the next cell does
     tags=["real-aws"]   an optional cell for a real account
     tags=["instructor"] (Markdown) teaching notes, which learners don't get
     picture="goal.png"  (Markdown) the picture `attachment:goal.png`, from `solutions/pictures/`
@@ -44,6 +46,8 @@ ROLE_BY_MARKER = {"exercise": "answer", "predict": "prediction", "check": "check
 GIVEN = "given"
 REAL_AWS = "real-aws"
 INSTRUCTOR = "instructor"
+EXPLANATION = "explanation"
+LEAD_IN = "lead-in"
 _TARGET = r"[A-Za-z_][\w.]*(?:\[[^]]*\])?"
 _DEFINITION = re.compile(rf"def (\w+)|((?:{_TARGET}(?:, | = ))*{_TARGET}) = ")
 _PLACEHOLDER_TO_FILL = re.compile(r"^[^\"'(\[{]*\w(?:,| =) \w.* = |= (?:\[\]|\{\})")
@@ -73,13 +77,15 @@ class SourceCell:
     """`code` or `markdown`."""
     source: str
     role: str
-    """answer, prediction, check, given, real-aws or instructor."""
+    """answer, prediction, check, explanation, given, real-aws or instructor."""
     exercise: str
     """The exercise's id, or ""."""
     id: str
     """Unique in the lesson; the same in every build."""
     picture: str = ""
     tags: tuple[str, ...] = ()
+    explains: str = ""
+    """The id of the exercise that an explanation belongs to."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -124,9 +130,16 @@ def _parse_cells(path: Path, front_matter: FrontMatter, cells: list[Any]) -> Ite
             raise SourceError(f"{location}: a cell can have only one of the markers {', '.join(markers)}.")
         tags = tuple(cell.metadata.get("tags", ()))
         marker, exercise = next(iter(markers.items()), ("", ""))
+        explains = str(cell.metadata.get("explains", ""))
         role = ROLE_BY_MARKER.get(marker) or next(
-            (tag for tag in (REAL_AWS, INSTRUCTOR) if tag in tags), GIVEN
+            (tag for tag in (REAL_AWS, INSTRUCTOR) if tag in tags), EXPLANATION if explains else GIVEN
         )
+        if explains and (
+            cell.cell_type != "markdown" or not id_counts[f"check-{explains.replace('.', '-')}"]
+        ):
+            raise SourceError(
+                f"{location}: an explanation must be a Markdown cell below the check of {explains}."
+            )
         if exercise and not re.fullmatch(rf"{re.escape(front_matter.lesson)}\.\d+", exercise):
             raise SourceError(f"{location}: {exercise!r} is not an exercise of lesson {front_matter.lesson}.")
         if role == INSTRUCTOR and cell.cell_type != "markdown":
@@ -144,6 +157,7 @@ def _parse_cells(path: Path, front_matter: FrontMatter, cells: list[Any]) -> Ite
             id=name if id_counts[name] == 1 else f"{name}-{id_counts[name]}",
             picture=str(cell.metadata.get("picture", "")),
             tags=tags,
+            explains=explains,
         )
 
 

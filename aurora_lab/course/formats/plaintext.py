@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats import explanations, notebooks
 from aurora_lab.course.formats.lesson_source import GIVEN, REAL_AWS, ROLE_BY_MARKER
 from aurora_lab.course.formats.notebooks import Notebook
 
@@ -35,7 +35,9 @@ def notebook_to_text(notebook: Notebook, lesson: str, header: str = FILE_HEADER)
     for cell in notebook.cells:
         if cell.cell_type == "markdown":
             prose = re.sub(
-                r"(?:<img [^>]*attachment:[^>]*>|!\[[^]]*\]\(attachment:[^)]*\))\n*", "", cell.source
+                r"(?:<img [^>]*attachment:[^>]*>|!\[[^]]*\]\(attachment:[^)]*\))\n*",
+                "",
+                explanations.unfold(cell.source),
             )
             prose = prose.replace(notebooks.PROTECTED_DOLLAR, "$")
             parts.append(

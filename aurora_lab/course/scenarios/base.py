@@ -59,7 +59,8 @@ class Scenario:
     def _describe_clients(self) -> Any:
         """Return what `_after_rollback` needs to restart the background clients, or None if there are never any.
 
-        It is false while none is running.
+        It is false while none is running. If it is plain data, a new kernel starts the clients from it, too. Otherwise
+        that kernel repeats the cells since their start.
         """
 
     def _before_rollback(self) -> None:

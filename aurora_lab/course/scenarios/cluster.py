@@ -38,6 +38,8 @@ from aurora_lab.emulator.client.metering import SERVERLESS_CLASS
 from aurora_lab.testing.temporary_region import ConnectParams
 
 DEFAULT_INSTANCE_CLASS = "db.t4g.medium"
+GLOBAL_INSTANCE_CLASS = "db.r6g.large"
+"""Replaces the default in a global database, which admits no T class."""
 
 MYSQL_ENGINE = "aurora-mysql"
 QUERY_RETRY_SECONDS = 15.0
@@ -174,11 +176,14 @@ class LabCluster:
         if tier is not None:
             params["PromotionTier"] = tier
         self._wait_for_available_status()
+        cluster = self.describe()
+        if size == DEFAULT_INSTANCE_CLASS and cluster.get("GlobalClusterIdentifier"):
+            size = GLOBAL_INSTANCE_CLASS
         self.rds.create_db_instance(
             DBInstanceIdentifier=name,
             DBClusterIdentifier=self.name,
             DBInstanceClass=size,
-            Engine=self.describe()["Engine"],
+            Engine=cluster["Engine"],
             **params,
         )
         if wait:

@@ -130,6 +130,16 @@ class AutoScalingScenario(Scenario):
         """
         self.watch_readers(readers, self.count_connections(), minutes, show_progress=True)
 
+    def watch_scale_in(self) -> None:
+        """Wait while auto scaling removes readers, plot the changes, and print the readers that are left."""
+        manual = sum(not name.startswith(AUTO_SCALED_PREFIX) for name in self.cluster.readers())
+        limit = self._read_scaling_state(self.count_connections()).find_limit(manual)
+        if limit and limit.readers == len(self.cluster.readers()):  # Its reason is the exercise's answer.
+            print_line("Auto scaling still can't remove a reader.")
+            return
+        self.watch(manual)
+        print_line(f"The readers are {', '.join(sorted(self.cluster.readers()))}.")
+
     def start_night(self) -> None:
         """Leave one connection on each reader, and make the colleague's change to the scaling settings."""
         # The cluster's own client would print the call, which the learner is about to look for.

@@ -151,12 +151,12 @@ def price_plan(plan: str) -> float:
     if priced.plan.cluster is None:
         raise PlanError(NO_CLUSTER_MESSAGE)
     result = priced.bills[0]
-    for note in (*priced.notes, result.not_included_note):
-        print_line(f"note: {note}")
     for line in result.lines:
         print_line(f"{float(line.cost):10,.2f}  {line.section}: {line.what}")
     period = "a month" if result.hours == MONTH_HOURS else f"in {float(result.hours):g} hours"
     print_line(f"{float(result.total):10,.2f}  dollars {period}\n")
+    for note in filter(None, (*priced.notes, result.not_included_note)):
+        print_line(f"note: {note}")
     return float(result.total)
 
 

@@ -15,6 +15,7 @@ from itertools import cycle
 from threading import Event
 from typing import Any, NamedTuple
 
+import boto3  # type: ignore[import-untyped]
 import psycopg
 
 from aurora_lab.common.timeouts import wait_until
@@ -98,8 +99,9 @@ class AuctionScenario(Scenario):
                 self.cluster.query(statement, *((LOTS,) if "%s" in statement else ()))
         last_instance = max(self.cluster.instances())
         if last_instance not in self._parameter_groups(last_instance):
+            rds = boto3.client("rds", self.cluster.region)  # The cluster's own client would print each call.
             major = self.cluster.describe()["EngineVersion"].partition(".")[0]
-            self.cluster.rds.create_db_parameter_group(
+            rds.create_db_parameter_group(
                 DBParameterGroupName=last_instance,
                 DBParameterGroupFamily=f"aurora-postgresql{major}",
                 Description="for the reader with the reports",
@@ -109,15 +111,14 @@ class AuctionScenario(Scenario):
                 "ParameterValue": STANDBY_DELAY_MS,
                 "ApplyMethod": "immediate",
             }
-            self.cluster.rds.modify_db_parameter_group(
-                DBParameterGroupName=last_instance, Parameters=[setting]
-            )
-            self.cluster.rds.modify_db_instance(
+            rds.modify_db_parameter_group(DBParameterGroupName=last_instance, Parameters=[setting])
+            rds.modify_db_instance(
                 DBInstanceIdentifier=last_instance, DBParameterGroupName=last_instance, ApplyImmediately=True
             )
             self.cluster.wait_until_available()
             # A new group takes effect after a reboot.
-            self.cluster.rds.reboot_db_instance(DBInstanceIdentifier=last_instance)
+            rds.reboot_db_instance(DBInstanceIdentifier=last_instance)
+            print_line(f"{last_instance} has a parameter group of its own, with the same name.")
         self.cluster.wait_until_available()
 
     def count_fresh_visits(self, visit: Callable[[], bool]) -> None:

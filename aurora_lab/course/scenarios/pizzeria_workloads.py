@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import select
 import struct
 import time
@@ -193,11 +194,12 @@ def build_report_work(is_migration_waiting: Callable[[], bool]) -> Work:
     Each part is one transaction, which blocks schema changes to `orders`. No part ends while the incident's own
     migration is waiting. After that, a part ends as soon as another session gives up waiting for its lock, so that
     session's next attempt succeeds. A session that keeps waiting is blocked for MAX_BLOCKING_SECONDS. The table
-    `queues` records the longest wait during each part.
+    `queues` records for how long the lock queue was never empty during each part.
     """
 
     def work(session: Session, stop_event: Event) -> None:
         longest = 0.0
+        blocked_since = math.inf
         started_at = time.monotonic()
         with session.transaction():
             session.execute("declare pages cursor for select * from orders")
@@ -207,6 +209,9 @@ def build_report_work(is_migration_waiting: Callable[[], bool]) -> Work:
                     started_at = time.monotonic()
                     continue
                 ((waited,),) = session.execute(LONGEST_LOCK_WAIT_SQL).fetchall()
+                # Attempts without a pause block the tills as one long attempt would.
+                blocked_since = min(blocked_since, time.monotonic() - waited) if waited else math.inf
+                waited = max(0.0, time.monotonic() - blocked_since)
                 waiter_gave_up = longest > 0 and not waited
                 longest = max(longest, waited)
                 if (

@@ -71,8 +71,8 @@ class TrialResult:
 
     @property
     def passed(self) -> bool:
-        """Whether the call returned, and its row exists exactly once."""
-        return self.rows == 1 and not self.timed_out
+        """Whether the call returned without an error, and its row exists exactly once."""
+        return self.rows == 1 and not (self.timed_out or self.error)
 
     @property
     def failure_cause(self) -> str:
@@ -138,8 +138,8 @@ class ConnectionCutScenario(Scenario):
         if first_failure:
             seed, result = first_failure
             print_line(
-                f"Trial {seed} failed: {result.failure_cause} during the call. In the end, {result.final_state}. "
-                f"Replay it: lab.replay({seed})"
+                f"Trial {seed} failed: {result.failure_cause} during the call. In the end, {result.final_state}."
+                f"{result.error_suffix} Replay it: lab.replay({seed})"
             )
 
     def _replay_trial(self, call: NumberedCall, count: str, seed: int) -> None:
@@ -209,7 +209,9 @@ class _TrialRunner:
         result = TrialResult(int(rows), error, timed_out, relay_steps)
         if result.is_inconclusive:
             self.fetch_rows(DELETE_TRIAL_SQL, number)
-        elif not timed_out:
+        elif result.passed or not (
+            timed_out or rows == 1
+        ):  # An error after its row was stored is no proper end.
             self.fetch_rows(FINISH_TRIAL_SQL, number)
         return result
 

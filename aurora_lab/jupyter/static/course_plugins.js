@@ -5,6 +5,7 @@ import {
   LessonFlow, cardNode, cardText, findAnswer, hasFailed, hasPassed, isAnswer, isCheck, isMarkdown, isRunning, markOf, roles,
   sourceOf,
 } from "./lesson_flow.js";
+import { updateExplanation } from "./explanations.js";
 
 const HOME_PAGE = "Home.md";
 const TERMINAL_MENU = "File > New > Terminal";
@@ -19,7 +20,7 @@ const SHELL_MIME_TYPE = "text/x-sh";
 const RESPONSE_LINE = /^\s*["'{}[\]]/;
 const MAX_RESPONSE_LINES = 16;
 const MAX_OUTPUT_LINES = 40;
-const NOT_PROSE = "a, button, code, pre, h1, h2, h3, h4, mjx-container, .aurora-lab-option";
+const NOT_PROSE = "a, button, summary, code, pre, h1, h2, h3, h4, mjx-container, .aurora-lab-option";
 // See answer_insertion.py.
 const CONSOLE_BLOCK = /^# From the console: .*\n((?:.*\n)*?)# End of the console's calls[ \t]*\n*/gm;
 const SHOW_ELAPSED_AFTER_SECONDS = 3;
@@ -188,7 +189,8 @@ class LessonPage {
   #openHomePage;
   #openTerminal;
   #references;
-  #knownActions = new Set(consoleHistory().map(({ cli }) => cli));
+  #assignedUntil = Date.now();
+  #setUpAgain = new Set(); // exercises whose earlier calls from the console no longer apply
   #actionsByExercise = new Map();
   #terms = [];
   #termsBySource = new Map();
@@ -319,8 +321,10 @@ class LessonPage {
         hideRepeatedAdvice(answer, cell);
       }
       if (isMarkdown(cell)) {
+        cell.node.dataset.auroraLabProse = "";
         this.#addTerminalButton(cell);
         labelHeadings(cell, core);
+        updateExplanation(cell, (id) => cells.findLast((other) => isCheck(other) && markOf(other).exercise === id));
       }
       if (role === "prediction") this.#addOptions(cell, cells.slice(0, index).findLast(isMarkdown));
       for (const code of cell.node.querySelectorAll(".jp-OutputArea-output.jp-RenderedHTML code")) {
@@ -398,8 +402,8 @@ class LessonPage {
   #assignActions(cell) {
     if (!isCheck(cell) || !hasPassed(cell)) return;
     const { exercise } = markOf(cell);
-    const added = consoleHistory().filter(({ cli }) => !this.#knownActions.has(cli));
-    for (const { cli } of added) this.#knownActions.add(cli);
+    const added = consoleHistory().filter(({ at }) => at > this.#assignedUntil);
+    this.#assignedUntil = Date.now();
     const actions = [...(this.#actionsByExercise.get(exercise) ?? []), ...added];
     // If the learner has deleted a cluster and started over, the first try isn't part of the answer.
     const deletion = actions.findLastIndex(({ cli }) => /delete-db-cluster\s/.test(cli));
@@ -414,7 +418,7 @@ class LessonPage {
     const { exercise } = markOf(check);
     if (!card || !answer) return;
     const actions = this.#actionsByExercise.get(exercise) ?? [];
-    const isMissing = hasPassed(check) && lacksAnswer(cells, answer, actions);
+    const isMissing = hasPassed(check) && lacksAnswer(cells, answer, actions, this.#setUpAgain.has(exercise));
     const state = isMissing ? String(actions.length) : undefined;
     const shown = card.querySelector(".aurora-lab-missing-point");
     if (shown?.dataset.state === state) return;
@@ -423,7 +427,7 @@ class LessonPage {
     const notice = create("div", {
       className: "aurora-lab-missing-point",
       textContent: actions.length
-        ? "Points come from the notebook, and some of your steps in the console aren't in your answer cell."
+        ? "Points come from the notebook, and your answer cell doesn't match your steps in the console."
         : "Points come from the notebook, and your answer cell is blank. Put your commands into it. If you " +
           "no longer have them, do the exercise again.",
     });
@@ -445,7 +449,8 @@ class LessonPage {
   async #insertActions(answer, actions) {
     const before = sourceOf(answer);
     // Those that are there already go in again, so that all are in the order of the clicks.
-    let source = before.replace(CONSOLE_BLOCK, (block, code) => (actions.some((item) => isIn(code, item)) ? "" : block));
+    const isAgain = this.#setUpAgain.has(markOf(answer).exercise);
+    let source = before.replace(CONSOLE_BLOCK, (block, code) => (isAgain || actions.some((item) => isIn(code, item)) ? "" : block));
     for (const { title, cli, boto3 } of actions) {
       const body = JSON.stringify({ source, title, cli, boto3, language: "cli" });
       const reply = await this.#request("console-calls", { method: "POST", body });
@@ -525,11 +530,19 @@ class LessonPage {
     const code = `from aurora_lab import lab\n__import__("IPython").display.display(*filter(None, [${call}]))`;
     const future = kernel.requestExecute({ code, silent, store_history: false, stop_on_error: false });
     let hasCard = false;
+    let isSetUp = false;
     future.onIOPub = ({ header: { msg_type: type }, content: { transient, ...content } }) => {
       hasCard ||= type === "display_data";
+      isSetUp ||= Boolean(transient?.aurora_lab_undone);
       if (["stream", "display_data", "error"].includes(type)) cell.model?.outputs.add({ output_type: type, ...content });
     };
     await future.done;
+    const [, exercise] = call.match(/^lab\.set_up\("(.*?)"/) ?? [];
+    if (exercise && isSetUp) {
+      this.#setUpAgain.add(exercise);
+      this.#actionsByExercise.delete(exercise);
+      this.#assignedUntil = Date.now();
+    }
     this.flow.keepInView(cell, () => cell.node.scrollIntoView({ block: "nearest" }));
     return !hasCard;
   }
@@ -611,12 +624,16 @@ function consoleHistory() {
 
 // Whether an answer is blank, or is made of the console's calls and lacks some. Typed code may do the same in other
 // words, so it counts as an answer, in any cell of the exercise.
-function lacksAnswer(cells, answer, actions) {
+// After a setup, those calls must be exactly the new ones, in their order.
+function lacksAnswer(cells, answer, actions, isSetUpAgain) {
   const source = cells
     .filter((cell) => markOf(cell).exercise === markOf(answer).exercise && (isAnswer(cell) || markOf(cell).hasOwnCode))
     .map(sourceOf)
     .join("\n");
   if (hasCode(source.replace(CONSOLE_BLOCK, ""))) return false;
+  const blocks = [...source.matchAll(CONSOLE_BLOCK)].map(([, code]) => code);
+  const differs = blocks.length !== actions.length || actions.some((action, at) => !isIn(blocks[at], action));
+  if (isSetUpAgain && actions.length && differs) return true;
   return !hasCode(source) || actions.some((action) => !isIn(source, action));
 }
 

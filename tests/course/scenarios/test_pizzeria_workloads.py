@@ -66,8 +66,20 @@ def test_scooters_send_numbered_batches_on_schedule_and_at_once_when_late(fakes,
 
 @pytest.mark.parametrize(
     ("waits", "migration_until", "ends_at", "longest"),
-    [([0], 0, 10.1, 0), ([0], 3, 13, 0), ([0, 0.4, 0.9, 0], 0, 0.4, 0.9), ([1, 5, 5.1], 0, 0.3, 5.1)],
-    ids=["nobody waits", "the incident's migration waits", "a waiter gives up", "a waiter stays"],
+    [
+        ([0], 0, 10.1, 0),
+        ([0], 3, 13, 0),
+        ([0, 0.4, 0.9, 0], 0, 0.4, 0.9),
+        ([1, 5, 5.1], 0, 0.3, 5.1),
+        ([0.25], 0, 4.9, 5.05),
+    ],
+    ids=[
+        "nobody waits",
+        "the incident's migration waits",
+        "a waiter gives up",
+        "a waiter stays",
+        "attempts without a pause",
+    ],
 )
 def test_part_of_the_report_ends_for_a_waiter_or_after_ten_seconds(
     fakes, session, *, waits, migration_until, ends_at, longest
@@ -76,7 +88,7 @@ def test_part_of_the_report_ends_for_a_waiter_or_after_ten_seconds(
     fakes.db.answers["pg_locks"] = in_turn(*([(seconds,)] for seconds in waits))
     workloads.build_report_work(lambda: fakes.clock.now < migration_until)(session, fakes.clock.event())
     assert fakes.clock.now == pytest.approx(ends_at + 1.5)
-    assert fakes.db.values("into queues") == [(longest,)]
+    assert fakes.db.values("into queues") == [(pytest.approx(longest),)]
 
 
 def test_dry_run_is_rolled_back_and_does_not_wait_for_the_payment(fakes, session):

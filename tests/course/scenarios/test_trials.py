@@ -93,6 +93,12 @@ def test_cuts_are_planned_for_the_baselines_statements_and_the_relay_is_removed(
             4,
         ),
         (
+            TrialResult(1, "duplicate key", False, (RESPONSE_LOST, ANSWERED)),
+            "1 of 3",
+            "a reply was lost during the call. In the end, its row is there once",
+            2,
+        ),
+        (
             TrialResult(1, "", True, (REQUEST_LOST, ANSWERED)),
             "1 of 2",
             "a connection broke during the call. In the end, after 11 seconds, it was still retrying",
@@ -103,7 +109,7 @@ def test_cuts_are_planned_for_the_baselines_statements_and_the_relay_is_removed(
 def test_first_failure_is_explained_with_its_seed(fakes, relay, *, result, tally, failure, finished):
     assert run_trials(fakes, relay, [PASSED, PASSED, result, result]) == [
         f"{tally} trials passed.",
-        f"Trial 6 failed: {failure}. Replay it: lab.replay(6)",
+        f"Trial 6 failed: {failure}.{result.error_suffix} Replay it: lab.replay(6)",
     ]
     assert fakes.db.values("set ended") == [(number,) for number in range(finished)]
 

@@ -17,6 +17,7 @@ from textwrap import indent
 from typing import Any
 
 from aurora_lab.cli.authoring.site.markdown import CODE_SPAN, mark_fenced_lines
+from aurora_lab.course.formats import explanations
 from aurora_lab.course.places import HOME_PAGE, CatalogEntry, read_catalog
 
 FACTS_PAGE = "reference/facts.md"
@@ -48,7 +49,7 @@ HOW_TO_RUN = """\
     uv run aurora-lab open {number}
     ```
 
-    The explanations of the predictions are collapsed here.
+    The explanations are collapsed here.
     <button type="button" class="expand-all">Expand them all</button>"""
 
 INDEX = """\
@@ -129,9 +130,7 @@ def _format_lesson(
     ):
         text = "\n\n".join(format_block(block) for block, _ in group)
         parts.append(
-            f'??? spoiler "Explanation of {exercise} (predict first)"\n\n{indent(text, "    ")}'
-            if exercise
-            else text
+            f'??? spoiler "Explanation of {exercise}"\n\n{indent(text, "    ")}' if exercise else text
         )
     introduction, separator, rest = "\n\n".join(parts).partition("\n## ")
     return f"{introduction}\n\n{HOW_TO_RUN.format(number=entry.number)}\n{separator}{rest}\n"
@@ -143,6 +142,9 @@ def _split_cell(cell: Any) -> Iterator[Block]:
     if cell["cell_type"] == "code":
         mark = cell["metadata"].get("aurora_lab", {})
         yield Block(mark.get("role", "given"), source, mark.get("exercise", ""))
+        return
+    if exercise := cell["metadata"].get(explanations.METADATA_KEY):
+        yield Block("prose", explanations.unfold(source), exercise)
         return
     kind = "prose"
     lines: list[str] = []
@@ -159,10 +161,10 @@ def _split_cell(cell: Any) -> Iterator[Block]:
 
 
 def _find_spoilers(blocks: Sequence[Block]) -> list[str]:
-    """Return, for each block, the exercise whose prediction it may give away, or an empty string.
+    """Return, for each block, the exercise whose answer or prediction it may give away, or an empty string.
 
-    That is the prose after the prediction's experiment, with the given code in between, up to the first heading
-    after the exercise's check. Headings, questions and tasks always stay visible.
+    That is its explanation, and the prose after the prediction's experiment, with the given code in between, up to
+    the first heading after the exercise's check. Headings, questions and tasks always stay visible.
     """
     spoilers: list[str] = []
     exercise = ""
@@ -182,7 +184,8 @@ def _find_spoilers(blocks: Sequence[Block]) -> list[str]:
         is_task = block.kind == "prose" and (
             following in {"answer", "prediction"} or QUESTION_START in block.text
         )
-        spoilers.append(exercise if (starts or continues) and not is_task else "")
+        explained = block.exercise if block.kind == "prose" else ""
+        spoilers.append(explained or (exercise if (starts or continues) and not is_task else ""))
     return spoilers
 
 

@@ -114,7 +114,7 @@ def test_only_explanations_of_a_prediction_are_collapsed(tmp_path: Path) -> None
         prose("Nothing was predicted."),
     )
     visible = without_spoilers(page)
-    assert page.count('??? spoiler "Explanation of 20.1 (predict first)"') == 2
+    assert page.count('??? spoiler "Explanation of 20.1"') == 2
     assert "spoiler" not in visible.lower()
     for text in (
         "Is it hot?",
