@@ -180,8 +180,8 @@ def test_teardown_removes_global_database_from_both_regions(region: LocalRegion,
     aws = begin_lesson(emulated_account(region.info, print_line=output.append, regions=regions), "10")
     secondary_rds = boto3.client("rds", regions[1], endpoint_url=region.info.url, **DUMMY_CREDENTIALS)
     name = unique_name("world")
-    create_cluster(aws, name, 1)
-    region.wait_available(name)
+    create_cluster(aws, name, 0)
+    region.add_instance(name, f"{name}-1", Tags=aws.tags)
     source = region.describe_cluster(name)["DBClusterArn"]
     aws.rds.create_global_cluster(
         GlobalClusterIdentifier=name, SourceDBClusterIdentifier=source, Tags=aws.tags
