@@ -90,8 +90,8 @@ lab.predict("05.1", choice)
 # %% check="05.1"
 lab.check("05.1")
 
-# %% [markdown] explains="05.1"
-#  **Predict.** `create-db-instance` has no option for the role. What makes an instance the writer?
+# %% [markdown]
+# **Predict.** `create-db-instance` has no option for the role. What makes an instance the writer?
 #
 # - **a** its name: the first in the alphabet
 # - **b** the order: the first that you create

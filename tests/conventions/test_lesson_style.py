@@ -104,3 +104,4 @@ def test_text_below_a_check_has_a_role(number):
             is_below_check = False
         elif is_below_check and cell.kind == "markdown":
             assert cell.role in (EXPLANATION, INSTRUCTOR) or LEAD_IN in cell.tags, cell.source
+        assert cell.role != EXPLANATION or "**Predict" not in cell.source, "A question must not be covered."

@@ -256,7 +256,7 @@ def test_eventbridge_rule_delivers_event_to_queue_topic_and_log_group(served_reg
         "DB_INSTANCE",
         arn,
         "RDS-EVENT-0005",
-        "DB instance created.",
+        "DB instance created",
     )
     (notification,) = served_region.receive_messages(topic_queue)
     assert notification["Message"] == '"bus-1 is there"'
