@@ -699,7 +699,7 @@ class Lab(LabHelpers, MySqlHelpers):
         if runner and runner.has_lost_sessions():
             rows.insert(0, ("Connections", f"{LOST_CONNECTIONS} Run your answer again. {set_up}"))
         elif runner and verdict.get("reads_history") and runner.has_missing_records():
-            rows.insert(0, ("Records", f"{MISSING_RECORDS} So the finding below may be wrong. {set_up}"))
+            rows.append(("Records", f"{MISSING_RECORDS} So the finding above may be wrong. {set_up}"))
         elif mistake != REGION_GONE and self._is_out_of_order(record, exercise, standing):
             offer = (
                 "If this exercise needs something that you skipped or left unsolved, or that other cells have changed, "

@@ -190,7 +190,7 @@ def test_red_card_offers_a_setup_if_the_lessons_connections_have_ended(notebook,
 
 
 @pytest.mark.parametrize("reads_history", [True, False])
-def test_red_card_says_first_if_its_finding_rests_on_missing_records(
+def test_red_card_says_if_its_finding_rests_on_missing_records(
     notebook, standing, monkeypatch, reads_history
 ):
     standing(has_missing_records=True)
@@ -203,7 +203,7 @@ def test_red_card_says_first_if_its_finding_rests_on_missing_records(
         "reads_history": reads_history,
     }
     monkeypatch.setattr(notebook.checker, "request", lambda **_: verdict)
-    assert (notebook.lab.check("99.1").rows[0][0] == "Records") is reads_history
+    assert ("Records" in dict(notebook.lab.check("99.1").rows)) is reads_history
 
 
 def test_card_of_an_answer_that_stopped_does_not_add_that_its_result_is_missing(notebook, monkeypatch):

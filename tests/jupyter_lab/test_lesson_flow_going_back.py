@@ -79,7 +79,8 @@ def test_cards_follow_the_work_and_equal_the_points():
             if cell.kind == "code" and cell.role == "given":
                 learner.run(cell)
         first, later = (
-            page.get_by_text(text) for text in ("Aurora confirms an order only", "Why six, two in each")
+            page.locator("p", has_text=text)
+            for text in ("Aurora confirms an order only", "Why six, two in each")
         )
         expect(first).to_be_hidden()
         err_until_the_card_follows(page)

@@ -249,7 +249,9 @@ class LessonPage {
     const answer = cells.at(-1);
     const row = createButton(answer, "Go on from here", "Restores this lesson's variables", async () => {
       const isReady = await this.#runBelow(answer, `lab._go_on("${exercise}")`, { silent: false });
-      const isNext = (other) => markOf(other).role === "given" && !other.model.executionCount && !other.isHidden;
+      const lastRun = cells.findLastIndex((other) => other.model.executionCount);
+      const isDone = (other, index) => (isMarkdown(other) ? index < lastRun : other.model.executionCount);
+      const isNext = (other, index) => markOf(other).role === "given" && !isDone(other, index) && !other.isHidden;
       if (isReady) this.flow.goTo(cells.find(isNext) ?? answer);
       row.remove();
     });
