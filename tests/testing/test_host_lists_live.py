@@ -14,7 +14,7 @@ QUERY = "select aurora_db_instance_identifier()"
 def test_psycopg_and_psql_find_the_writer_in_a_list_of_hosts():
     with start_learner_kernel("03") as kernel:
         kernel.solve_up_to("03.1")
-        kernel.run('os.environ["HOSTS"] = ",".join(sorted(names, reverse=True))')
+        kernel.run('os.environ["HOSTS"] = ",".join([f"deleted.{suffix}", *sorted(names, reverse=True)])')
         connect = 'psycopg.connect(host=os.environ["HOSTS"], target_session_attrs="read-write")'
         assert kernel.run(f'print({connect}.execute("{QUERY}").fetchone()[0])').text.strip() == "tickets-1"
         for target in ('"host=$HOSTS"', '-h "$HOSTS"', '"postgresql://${HOSTS//,/:$PGPORT,}:$PGPORT"'):

@@ -1,7 +1,8 @@
 """The errors with which the router refuses a connection: a PostgreSQL ErrorResponse, inside TLS if needed.
 
 The SQLSTATEs are chosen for how clients react to them. On 57P03 (cannot_connect_now), libpq tries the next host in
-its list, and the AWS drivers assume a network failure. Both are right for an instance that doesn't respond.
+its list, and the AWS drivers assume a network failure. Both are right for an instance that doesn't respond, or
+doesn't exist.
 """
 
 from __future__ import annotations
@@ -117,7 +118,7 @@ def unknown_name_error(error: UnknownNameError) -> Refusal:
     if parse_host_name(error.name) is None:
         hint = "Endpoint names look like NAME.cluster-ID.REGION.rds.amazonaws.com. " + hint
     message = f'could not translate host name "{error.name}" to address: Name or service not known'
-    return Refusal(RefusalReason.UNKNOWN_NAME, "08001", message, hint)
+    return Refusal(RefusalReason.UNKNOWN_NAME, "57P03", message, hint)
 
 
 def no_target_error(error: NoTargetError) -> Refusal:
