@@ -29,8 +29,6 @@ from aurora_lab.common.home_layout import is_launcher
 from aurora_lab.common.python_path import find_conflicting_folders
 from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.client.moved_environment import repair_scripts
-from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.emulator.runtime.binaries import client_bin_folder
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
 
 MYSQL_PROGRAMS = ("mysql", "mysqldump")
@@ -125,6 +123,10 @@ def write_mysql_launchers(folder: Path) -> None:
 
 
 def _write_psql_launcher(folder: Path) -> None:
+    # Every command imports this module, and few need these.
+    from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+    from aurora_lab.emulator.runtime.binaries import client_bin_folder
+
     with suppress(RuntimeUnavailableError):
         psql = shlex.quote(str(client_bin_folder() / "psql"))
         _write_script(folder / "psql", f'{REPEAT_HOSTADDR}exec {psql} "$@"\n')

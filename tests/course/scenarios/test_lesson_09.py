@@ -115,9 +115,9 @@ def test_usage_says_if_cloudwatch_has_no_ios_in_time(fakes):
     assert round(fakes.clock.now) == 150
 
 
-def test_priced_plan_prints_its_notes_lines_and_total(fakes):
+def test_priced_plan_prints_its_lines_total_and_notes(fakes):
     assert price_plan(PLAN) == 242.36
-    *notes, compute, reads, total, _ = fakes.printed()
+    compute, reads, total, _, *notes = fakes.printed()
     assert {note.partition(" ")[0] for note in notes} == {"note:"}
     assert [compute, reads, total] == [
         "    189.80  compute: db.r6g.large",

@@ -25,6 +25,7 @@ DEFERRED_MODULES = {
     "aurora_lab.emulator.controlplane.replica_clusters",
     "aurora_lab.emulator.controlplane.rds_instances.steps",
     "aurora_lab.emulator.dataplane.mysql",
+    "aurora_lab.emulator.dataplane.rds_backup",
     "aurora_lab.emulator.runtime.mysql.server",
     "aurora_lab.models.billing",
 }
