@@ -9,14 +9,14 @@ import shlex
 import shutil
 import sys
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager, nullcontext, suppress
+from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from pathlib import Path
 
 import click
 from click.core import ParameterSource
-from rich.status import Status
 
 from aurora_lab.cli import context
+from aurora_lab.cli.drill_progress import DrillProgress
 from aurora_lab.cli.encoding import json_needs_ascii
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.options import home_option
@@ -38,6 +38,7 @@ from aurora_lab.testing.drill.incidents import INCIDENTS
 from aurora_lab.testing.drill.invariants import read_queries
 from aurora_lab.testing.drill.outcome import CheckError, DrillError, Limits, Outcome
 from aurora_lab.testing.drill.program import ProgramUnderTest
+from aurora_lab.testing.drill.resource_limit import limit_resources
 from aurora_lab.testing.drill.run import Drill
 from aurora_lab.testing.drill.watchdog import restore_if_killed
 from aurora_lab.testing.name_resolution import resolvable_endpoints
@@ -73,13 +74,13 @@ two readers, and the same environment variables that it would have on AWS:
 \b
 {VARIABLES_TABLE}
 
-Then the writer fails over, crashes, or vanishes; DNS returns stale answers; and so on (--list). After each incident,
-the drill checks what the database has stored, and whether the program still writes to each table and reads from each
-table that it used continuously before. A program that exits or hangs is restarted. The effect of a single fault is a
-matter of luck, so an incident that the program survives is repeated (--strikes). Unless --strikes is 1, there are up
-to 20 more repeats while the number of writing connections keeps falling, because other workers can mask one that died.
-`cut` also gets up to 20 more until it has struck each kind of transaction in and after each of its writes, and on both
-sides of COMMIT. The report lists the positions that were struck.
+Then the writer fails over, crashes, or vanishes; DNS returns stale answers; and so on (--list). After each fault, the
+drill checks what the database has stored, and whether the program has resumed each of its regular transactions and
+reads. A program that exits or hangs is restarted.
+
+The effect of a single fault is a matter of luck, so each incident is repeated (--strikes). The drill adds up to 20
+faults while the program keeps losing connections, or while `cut` has positions left to strike: in and after each
+write, and on both sides of COMMIT. With --strikes 1, it adds none.
 
 If the program prints a line with the table and key of each row that it believes is committed, the drill also finds
 lost rows:
@@ -93,7 +94,7 @@ that holds, what the search finds is only a warning.
 An outage lasts only as long as this machine takes to recover, often a second. To try AWS's, add --downtime 30.
 
 The exit code is 0 if all went well, 1 if an incident exposes a problem or couldn't be completed, and 2 if a --check
-can't run or fails before the first fault. For CI, see --gap, --lost, --json and --junit.
+can't run or fails before the first fault. For CI, see --strict, --gap, --lost, --json and --junit.
 """
 
 
@@ -171,6 +172,9 @@ class UnusableCheckError(CommandError):
 @click.option(
     "--restart", is_flag=True, help="Restart the program when it exits, as systemd or Kubernetes would."
 )
+@click.option(
+    "--strict", is_flag=True, help="Also fail if an incident leaves something unchecked, and is marked `?`."
+)
 @click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
 @click.option(
     "--junit", type=click.Path(path_type=Path, dir_okay=False, writable=True), help="Write a JUnit report."
@@ -197,6 +201,7 @@ def drill_command(
     lost: int,
     twice: int,
     restart: bool,
+    strict: bool,
     as_json: bool,
     junit: Path | None,
     log: Path | None,
@@ -218,7 +223,7 @@ def drill_command(
     incidents = [incident for incident in INCIDENTS if not only or incident.name in only]
     finished: list[Outcome] = []
     not_reached_reason = NOT_REACHED_REASON
-    status = context.make_console(stderr=True).status("starting a region")
+    progress = DrillProgress(context.make_console(stderr=True))
 
     def all_outcomes() -> list[Outcome]:
         finished_names = {outcome.incident for outcome in finished}
@@ -237,29 +242,36 @@ def drill_command(
             ),
         ]
 
-    def show_step(step: str) -> None:
-        _show_progress(status, f"{len(finished) + 1} of {len(incidents)}: {step}")
+    def write_junit() -> None:
+        try:
+            if junit:
+                junit.write_bytes(report.build_junit_report(all_outcomes(), seed, downtime, strict=strict))
+        except OSError as error:
+            raise CommandError(f"Can't write {junit}: {error.strerror}. Choose another --junit.") from error
 
     def record_outcome(outcome: Outcome) -> None:
         finished.append(outcome)
-        _write_junit(junit, all_outcomes(), seed, downtime)
-        _print_outcome(status, outcome, f"{len(finished)} of {len(incidents)}", stderr=as_json)
+        write_junit()
+        with progress.hidden(), suppress(OSError):  # the terminal may be closed
+            report.print_summary(
+                outcome, context.make_console(stderr=as_json), f"{len(finished)} of {len(incidents)}"
+            )
 
     # Overwrite any earlier report now, so that it can't be mistaken for this drill's result.
-    _write_junit(junit, all_outcomes(), seed, downtime)
+    write_junit()
     user_environ = dict(os.environ)
     try:
         invariants = [] if cluster else _read_invariants(check, engine)
         if shutil.which(command[0]) is None:
             raise DrillError(f"The program {command[0]!r} was not found.")
-        with isolated_environment(), status:
+        with isolated_environment(), progress.running():
             cluster_context = (
                 _existing_cluster(cluster, user_environ)
                 if cluster
                 else temporary_cluster(
                     "drill",
                     READER_COUNT,
-                    status.update,
+                    progress.show_step,
                     engine=engine,
                     database=DATABASE,
                     sign_in=sign_in,
@@ -271,15 +283,23 @@ def drill_command(
                 log.open("w", encoding="utf-8") if log else nullcontext() as log_file,
             ):
                 variables = build_program_environment(target, user_environ)
-                with resolvable_endpoints(
-                    target.endpoint_addresses(), variables, target.router_address
-                ) as resolver:
+                with (
+                    resolvable_endpoints(
+                        target.endpoint_addresses(), variables, target.router_address
+                    ) as resolver,
+                    ExitStack() as stack,
+                ):
+                    program = ProgramUnderTest(command, variables, resolver, log_file)
+                    check_resources = stack.enter_context(limit_resources(target.home.data, program.kill))
                     Drill(
                         target,
-                        ProgramUnderTest(command, variables, resolver, log_file),
+                        program,
                         limits,
                         seed,
-                        show_step,
+                        progress.show_step,
+                        on_fault=progress.show_fault,
+                        check_resources=check_resources,
+                        check_kinds=True,
                         skip_reasons=_incidents_to_skip(target, only) if cluster else {},
                         restart_on_exit=restart,
                         repeats=strikes,
@@ -291,13 +311,13 @@ def drill_command(
                     ).run(incidents, on_outcome=record_outcome)
     except DrillError as error:
         not_reached_reason += f": {str(error).rstrip('.')}"
-        _write_junit(junit, all_outcomes(), seed, downtime)
+        write_junit()
         raise (UnusableCheckError if isinstance(error, CheckError) else CommandError)(str(error)) from error
     finally:
         if finished or as_json:
             with suppress(OSError):  # the terminal may be closed
-                _print_report(all_outcomes(), seed, downtime, as_json=as_json)
-    sys.exit(0 if all(outcome.passed for outcome in finished) else 1)
+                _print_report(all_outcomes(), seed, downtime, as_json=as_json, strict=strict)
+    sys.exit(0 if report.has_passed(finished, strict=strict) else 1)
 
 
 def _refuse_conflicting_options(
@@ -333,34 +353,21 @@ def _read_invariants(arguments: Sequence[str], engine: str) -> list[str]:
     return queries
 
 
-def _write_junit(path: Path | None, outcomes: Sequence[Outcome], seed: int, downtime: float | None) -> None:
-    try:
-        if path:
-            path.write_bytes(report.build_junit_report(outcomes, seed, downtime))
-    except OSError as error:
-        raise CommandError(f"Can't write {path}: {error.strerror}. Choose another --junit.") from error
-
-
-def _show_progress(status: Status, step: str) -> None:
-    status.update(step)
-    if not status.console.is_terminal:  # the spinner is invisible
-        status.console.print(step, markup=False)
-
-
-def _print_outcome(status: Status, outcome: Outcome, position: str, *, stderr: bool) -> None:
-    status.stop()  # while the spinner runs, it redirects standard output to its own stream
-    report.print_summary(outcome, context.make_console(stderr=stderr), position)
-    status.start()
-
-
-def _print_report(outcomes: Sequence[Outcome], seed: int, downtime: float | None, *, as_json: bool) -> None:
+def _print_report(
+    outcomes: Sequence[Outcome], seed: int, downtime: float | None, *, as_json: bool, strict: bool
+) -> None:
     if as_json:
-        document = report.build_json_report(outcomes, seed, downtime)
+        document = report.build_json_report(outcomes, seed, downtime, strict=strict)
         click.echo(json.dumps(document, indent=1, ensure_ascii=json_needs_ascii()))
     else:
         console = context.make_console()
         report.print_table(outcomes, console)
-        lines = ["", *report.describe_conditions(outcomes, downtime), "", report.describe_verdict(outcomes)]
+        lines = [
+            "",
+            *report.describe_conditions(outcomes, downtime),
+            "",
+            report.describe_verdict(outcomes, strict=strict),
+        ]
         click.echo(report.wrap("\n".join(lines), console.width))
         click.echo(f"To repeat this drill: {_repeat_command(seed)}")
 

@@ -12,6 +12,7 @@ import pytest
 
 from aurora_lab.cli import drill
 from aurora_lab.testing.drill.outcome import CheckError, DrillError, Limits, Outcome
+from aurora_lab.testing.drill.plan import FaultProgress
 from support import marks
 from support.fakes.lab_api import cluster_status
 from support.fakes.script import patch_imports
@@ -47,10 +48,14 @@ def seen(monkeypatch, home):
         seen.watched = cluster is target
         yield
 
-    def create_drill(cluster, program, limits, seed, progress, **options):
+    def create_drill(cluster, program, limits, seed, _progress, *, on_fault, check_resources, **options):
         def run(incidents, on_outcome):
-            for incident in incidents:
-                progress(f"[{incident.name}]")
+            for number, incident in enumerate(incidents, 1):
+                check_resources()
+                position = "in write 1 of `INSERT [a]`" * (number == 1)
+                on_fault(
+                    FaultProgress(number, len(incidents), incident.name, position, None if position else 65)
+                )
                 fields = seen.outcomes.get(incident.name, {})
                 if isinstance(fields, Exception):
                     raise fields
@@ -69,7 +74,7 @@ def seen(monkeypatch, home):
         restore_if_killed=restore_if_killed,
         build_program_environment=lambda cluster, environ: cluster is target and environ["PGUSER"],
         resolvable_endpoints=lambda *arguments: nullcontext(arguments),
-        ProgramUnderTest=lambda *arguments: arguments,
+        ProgramUnderTest=lambda *arguments: SimpleNamespace(arguments=arguments, kill=None),
         Drill=create_drill,
     )
     return seen
@@ -80,13 +85,14 @@ def test_defaults_give_a_new_postgresql_cluster_and_allow_for_backoff(run_cli, s
     assert result.exit_code == 0, result.output
     options = {"engine": "aurora-postgresql", "database": "app", "sign_in": "password"}
     assert seen.cluster == ("drill", 2, {**options, "parameters": {"rds.logical_replication": "1"}})
-    assert seen.program == (("true", "--json"), "ann", ("addresses", "ann", "router"), None)
+    assert seen.program.arguments == (("true", "--json"), "ann", ("addresses", "ann", "router"), None)
     assert seen.limits == Limits(5, 0, 0, allows_backoff=True)
     assert seen.options == {
         "skip_reasons": {},
         "restart_on_exit": False,
         "repeats": 5,
         "check_reads": True,
+        "check_kinds": True,
         "downtime": None,
         "refuses_connections": "yes",
         "is_shared": False,
@@ -106,7 +112,11 @@ def test_options_are_used_and_repeated_in_a_command_that_can_be_pasted(run_cli, 
     result = run_cli("drill", *words)
     assert result.exit_code == 0, result.output
     assert result.stdout.endswith(f"\nTo repeat this drill: aurora-lab drill {shlex.join(words)}\n")
-    assert result.stderr.splitlines() == ["1 of 2: [crash]", "2 of 2: [cut]"]
+    assert result.stderr.splitlines() == [
+        "making a cluster",
+        "fault 1 of 2: crash, in write 1 of `INSERT [a]`",
+        "fault 2 of 2, about 1:05 left: cut",
+    ]
     assert result.stdout.index("1 of 2") < result.stdout.index("2 of 2")
     assert (seen.seed, seen.limits) == (0, Limits(0, 0, 0, allows_backoff=False, enforces_duplicates=True))
     assert [seen.options[name] for name in ("restart_on_exit", "repeats", "downtime")] == [True, 1, 7]
@@ -223,9 +233,9 @@ def test_check_is_split_by_the_rules_of_the_existing_clusters_engine(run_cli, se
     assert seen.options["invariants"] == ["select 1"]
 
 
-def test_each_format_has_the_warning_and_the_age_of_the_newest_fault(run_cli, seen, tmp_path):
+def test_each_format_has_the_warning(run_cli, seen, tmp_path):
     found = {"duplicate_count": 1, "repeated": ["It wrote job_log (id = 7)."], "confirmed": 1}
-    seen.outcomes["cut"] = {**found, "invariant_count": 1, "invariants_held": 1, "fault_age_seconds": 12.9}
+    seen.outcomes["cut"] = {**found, "invariant_count": 1, "invariants_held": 1}
     junit = tmp_path / "report.xml"
     text = " ".join(run_cli("drill", "--only=cut", f"--junit={junit}", "true").stdout.split())
     (incident,) = json.loads(run_cli("drill", "--only=cut", "--json", "true").stdout)["incidents"]
@@ -233,4 +243,31 @@ def test_each_format_has_the_warning_and_the_age_of_the_newest_fault(run_cli, se
     assert (incident["twice"], len(incident["warnings"])) == (1, 1)
     for report in (text, incident["sentence"], junit.read_text()):
         assert "Warning: 1 transaction" in report and "job_log (id = 7)" in report
-        assert "the newest fault had been over for 12 s" in report
+
+
+@pytest.mark.parametrize("uses_time", [False, True])
+def test_age_of_the_newest_fault_is_said_once_if_a_check_reads_the_clock(run_cli, seen, uses_time):
+    fields = {
+        "invariant_count": 1,
+        "invariants_held": 1,
+        "fault_age_seconds": 12.9,
+        "checks_use_time": uses_time,
+    }
+    seen.outcomes = dict.fromkeys(["cut", "crash"], fields)
+    text = " ".join(run_cli("drill", "--only=cut", "--only=crash", "true").stdout.split())
+    assert text.count("the newest fault had been over for 12 s") == uses_time
+
+
+@pytest.mark.parametrize(("options", "code", "result"), [([], 0, "skipped"), (["--strict"], 1, "failure")])
+def test_unchecked_incident_is_marked_and_fails_only_with_strict(
+    *, run_cli, seen, tmp_path, options, code, result
+):
+    seen.outcomes["crash"] = {"confirmed": 1}
+    command = ["drill", "--only=cut", "--only=crash", f"--junit={tmp_path / 'report.xml'}", *options]
+    text = run_cli(*command, "true")
+    assert (text.exit_code, text.stdout.count("? cut"), text.stdout.count("✓ crash")) == (code, 2, 2)
+    report = json.loads(run_cli(*command, "--json", "true").stdout)
+    assert (report["passed"], report["verdict"][0]) == (not code, "?✗"[code])
+    assert [each["passed"] for each in report["incidents"]] == [True, not code]
+    assert ElementTree.parse(tmp_path / "report.xml").find(f"*[@name='cut: lost rows']/{result}") is not None
+    assert run_cli("drill", "--only=crash", *options, "true").exit_code == 0

@@ -35,6 +35,7 @@ from aurora_lab.testing.drill.recorder import (
     OPEN_TRANSACTION_SECONDS,
     RECORDER_USER,
     TRANSACTION_WAIT_SECONDS,
+    TRUNCATE,
     Recorder,
     RefusalCounter,
     RowChange,
@@ -75,7 +76,11 @@ MAX_SYNC_DELAY_MICROSECONDS = 1_000_000
 FIRST_EVENT_POSITION = 4
 
 GTID_EVENT = re.compile(r"#\d{6} .*\tGTID\t.*\timmediate_commit_timestamp=(\d+)")
-QUERY_EVENT = re.compile(r"#\d{6} .*\tQuery\tthread_id=(\d+)")
+QUERY_EVENT = re.compile(r"#\d{6} .* end_log_pos (\d+) .*\tQuery\tthread_id=(\d+)")
+USE_LINE = re.compile(r"use `(.*)`/\*!\*/;$")
+TRUNCATE_LINE = re.compile(
+    r"\s*(?:/\*.*?\*/\s*)*truncate\s+(?:table\s+)?(?:`?([^`.\s]+)`?\.)?`?([^`;\s]+)", re.IGNORECASE
+)
 ROWS_QUERY_EVENT = re.compile(r"#\d{6} .*\tRows_query")
 """The statement's text follows as comments. It is logged only with `binlog_rows_query_log_events`."""
 STATEMENT_END = re.compile(r"#\d{6} .* flags: STMT_END_F")
@@ -127,6 +132,8 @@ def parse_transactions(lines: Iterable[str]) -> Iterator[Transaction]:
     session = 0
     statement = 0
     digest = ""
+    database = ""
+    query_end = 0
     lines = iter(lines)
     for line in lines:
         if match := COLUMN_VALUE_LINE.match(line):
@@ -158,7 +165,17 @@ def parse_transactions(lines: Iterable[str]) -> Iterator[Transaction]:
             statement = 0
             digest = ""
         elif match := QUERY_EVENT.match(line):
-            session = int(match[1])
+            query_end = int(match[1])
+            session = int(match[2])
+        elif match := USE_LINE.match(line):
+            database = match[1]
+        elif match := TRUNCATE_LINE.match(line):  # it is DDL, and so a transaction of its own
+            at = int(commit_timestamp) / 1e6
+            event = RowEvent(
+                at, f"{commit_timestamp} {session}", session, TRUNCATE, match[1] or database, match[2]
+            )
+            event.digest = digest_statement(line)
+            yield Transaction(at, query_end, [event])
         elif match := XID_EVENT.match(line):
             yield Transaction(
                 int(commit_timestamp) / 1e6,
@@ -316,7 +333,7 @@ class BinlogRecorder(Recorder):
 
         def fits_columns(event: RowEvent) -> bool:
             table_columns = columns.get((event.schema, event.table), [])
-            return bool(table_columns) and len(event.after or event.before) == len(table_columns)
+            return bool(table_columns) and len(event.after or event.before) in (0, len(table_columns))
 
         # After DDL, the values of earlier events can't be matched to columns.
         events = [

@@ -38,7 +38,7 @@ class Coverage:
         self._observed_seconds += until - since
         counts = self._start_up_counts if is_start_up else self._counts
         for changes in group_rows(rows).values():
-            if changes[0].statement == 1 and changes[-1].at > since:
+            if changes[0].statement == 1 and since < changes[-1].at <= until:
                 counts[self._identify(changes)] += 1
 
     def _identify(self, changes: Sequence[RowChange]) -> Digests:
@@ -77,6 +77,10 @@ class Coverage:
     def left(self) -> set[Position]:
         """The positions that further faults can strike."""
         return self._reachable_positions().keys() - self.struck
+
+    @property
+    def position_count(self) -> int:
+        return len(self._reachable_positions())
 
     @property
     def missed(self) -> set[Position]:
@@ -125,8 +129,8 @@ class Coverage:
 
     def record(
         self, target: Target | None, interrupted: Point | None, unacknowledged: Sequence[RowChange]
-    ) -> None:
-        """Record where a fault has struck: at a point of the target, or after the commits of these rows."""
+    ) -> set[Position]:
+        """Record and return where a fault has struck: at a point of the target, or after the commits of these rows."""
         hits = {
             Position(self._identify(changes), Point.AFTER_COMMIT)
             for changes in group_rows(unacknowledged).values()
@@ -141,6 +145,10 @@ class Coverage:
             is_hit = interrupted is not None or target.position in hits
             self._misses[target.kind] = 0 if is_hit else self._misses[target.kind] + 1
         self.struck |= hits
+        return hits
+
+    def name(self, target: Target) -> str:
+        return f"{target.position} of `{'; '.join(self._labels[target.kind])}`"
 
     def describe(self, positions: Collection[Position]) -> list[str]:
         """Return a line for each kind that has some of the positions."""

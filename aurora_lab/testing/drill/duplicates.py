@@ -22,7 +22,7 @@ from itertools import accumulate, combinations
 from aurora_lab.testing.drill.lost_writes import ConfirmedKeys
 from aurora_lab.testing.drill.positions import Digests
 from aurora_lab.testing.drill.program import ConfirmedWrite
-from aurora_lab.testing.drill.recorder import MAX_COMPARED_ROWS, Recorder
+from aurora_lab.testing.drill.recorder import MAX_COMPARED_ROWS, TRUNCATE, Recorder
 from aurora_lab.testing.drill.transactions import (
     WHOLE_ROW,
     Effect,
@@ -60,6 +60,7 @@ class DuplicateDetector:
     def __init__(self, recorder: Recorder) -> None:
         self._recorder = recorder
         self._baseline: deque[Transaction] = deque(maxlen=MAX_REMEMBERED)
+        self._truncated: set[str] = set()
 
     def forget_values(self) -> None:
         """Call this when the program has restarted, because it may count from the beginning again."""
@@ -99,7 +100,8 @@ class DuplicateDetector:
         last, first = _find_last_and_first(items[:split], items[split:], waiting)
         shapes = {item.shape for item in baseline}
         later = [item for item in items[count:] if item.shape in shapes and item not in first]
-        search = _Search(baseline, later, first, ConfirmedKeys(rows, confirmed))
+        self._truncated |= {row.table for row in rows if row.operation == TRUNCATE}
+        search = _Search(baseline, later, first, ConfirmedKeys(rows, confirmed), self._truncated)
         work = search.work
         if len(after) == MAX_COMPARED_ROWS and unacknowledged and not (waiting and first):
             work.undecided.append(f"The drill compares only {MAX_COMPARED_ROWS} rows.")
@@ -130,6 +132,7 @@ class _Search:
         later: list[Transaction],
         first: list[Transaction],
         keys: ConfirmedKeys,
+        truncated: set[str],
     ) -> None:
         self.work = RepeatedWork()
         self._first = first
@@ -142,7 +145,9 @@ class _Search:
             for kind, name, value in {(it.kind, *cell) for it in item.effects for cell in it.cells.items()}:
                 self._values[kind, name][value] += 1
         self._kinds = Counter(kind for item in (*baseline, *later) for kind in item.shape)
-        self._deleted_from = {row.table for item in (*baseline, *first) for row in item.rows if not row.after}
+        self._deleted_from = truncated | {
+            row.table for item in (*baseline, *first) for row in item.rows if not row.after
+        }
         self._identifying = {
             column
             for column, seen in self._values.items()

@@ -30,6 +30,7 @@ CONFIRMS_TOO_EARLY = "confirms too early"
 STORES_TWICE = "stores twice"
 WRITES_TO_READER = "writes to a reader"
 LONG_BACKOFF = "pauses"
+LEAKS_POOL = "leaks its pool"
 NEVER_COMMITS = "never commits"
 RETRIES_STORED_KEY = "retries a stored key"
 ANY_DRIVER = "any driver"
@@ -74,6 +75,9 @@ POSTGRESQL_EXAMPLES: dict[str, dict[str, tuple[str, ...]]] = {
             "try { await work(client); client.release(); }",
             "catch (error) { client.release(true); throw error; }",
         ),
+    },
+    LEAKS_POOL: {
+        "psycopg": ("with pool.connection() as connection:  # returns it, even after an error",),
     },
     NO_ERROR_LISTENER: {
         "node-postgres": (

@@ -12,6 +12,7 @@ from aurora_lab.testing.drill import examples
 from aurora_lab.testing.drill.outcome import BASELINE_BUCKETS, DEGRADED_THROUGHPUT_RATIO, Limits, Outcome
 from aurora_lab.testing.drill.output import (
     DUPLICATE_KEY_PATTERN,
+    POOL_TIMEOUT_PATTERN,
     describe_exit,
 )
 
@@ -31,6 +32,7 @@ DNS_CACHING = "DNS caching"
 RECOVERY = "recovery"
 INVARIANTS = "invariants"
 POSITIONS = "positions"
+KINDS = "kinds of transaction"
 OTHER_WRITER_REASON = (
     "Another client writes to the database, and its writes count as the program's. Stop that client."
 )
@@ -85,8 +87,11 @@ def explain_unchecked(outcome: Outcome) -> dict[str, str]:
         DUPLICATES: _explain_unchecked_duplicates(outcome),
         UNFINISHED_WORK: _explain_unfinished_work(outcome),
         POSITIONS: _explain_positions(outcome),
+        KINDS: _explain_finished_kinds(outcome),
         DNS_CACHING: _explain_cached_address(outcome),
     }
+    if outcome.awaits_late_retries:
+        reasons[INVARIANTS] = "No --check has covered this incident's late retries. Run it with --only."
     if outcome.invariants_held + len(outcome.violations) < outcome.invariant_count:
         reasons[INVARIANTS] = "A --check had already failed in an earlier incident. Run this one with --only."
     return {} if outcome.skipped else {subject: reason for subject, reason in reasons.items() if reason}
@@ -142,7 +147,12 @@ def describe_fault_age(outcome: Outcome) -> str:
 def summarize(outcome: Outcome) -> str:
     """Return the findings, and their limits."""
     lines = [describe_findings(outcome), *list_warnings(outcome)]
-    if outcome.positions_struck:
+    if outcome.failed_positions:
+        lines.append(
+            f"This was found after fault {outcome.failed_fault}, which struck:"
+            + _list_kinds(outcome.failed_positions)
+        )
+    elif outcome.positions_struck:
         lines.append(f"Positions struck:{_list_kinds(outcome.positions_struck)}")
     lines += [f"Not checked: {subject}. {reason}" for subject, reason in explain_unchecked(outcome).items()]
     if outcome.held_downtime and outcome.downtime > outcome.held_downtime + OUTAGE_SLACK_SECONDS:
@@ -179,8 +189,7 @@ def _describe_recovery(outcome: Outcome) -> str:
         text += f" No duplicate was found after {pluralize(outcome.unanswered, 'unacknowledged commit')}."
     if outcome.invariants_held:
         text += (
-            f" {pluralize(outcome.invariants_held, 'check')} passed within {outcome.catch_up_seconds:.1f} s. "
-            f"{describe_fault_age(outcome)}"
+            f" {pluralize(outcome.invariants_held, 'check')} passed within {outcome.catch_up_seconds:.1f} s."
         )
     if _may_have_lost_workers(outcome):
         advice = _advice_for_workers(outcome, "Did a worker exit, or did the pool just shrink?")
@@ -214,6 +223,8 @@ def _may_have_lost_workers(outcome: Outcome) -> bool:
 def _explain_unchecked_rows(outcome: Outcome) -> str:
     if outcome.lost:
         return ""
+    if outcome.durability_risks:
+        return f"With {' and '.join(outcome.durability_risks)}, Aurora can lose committed rows in a crash."
     if outcome.unchecked:
         return (
             f"No column of {', '.join(outcome.unchecked)} with a unique index contains the keys that the program "
@@ -238,7 +249,7 @@ def _explain_unchecked_duplicates(outcome: Outcome) -> str:
         advice = "" if outcome.invariant_count else " Add a --check to find out whether the data is right."
         return outcome.undecided[0] + advice
     if outcome.is_retry_untested:
-        return f"No commit was left unacknowledged, so there was none to retry.{_suggest_strikes(outcome)}"
+        return f"No fault struck after a COMMIT, so the program had nothing to repeat.{_suggest_strikes(outcome)}"
     return ""
 
 
@@ -256,7 +267,7 @@ def _explain_unfinished_work(outcome: Outcome) -> str:
         )
     if outcome.untested_steps:
         return (
-            f"No commit of `{outcome.untested_steps[0]}` was left unacknowledged.{_suggest_strikes(outcome)}"
+            f"No fault struck after the COMMIT of `{outcome.untested_steps[0]}`.{_suggest_strikes(outcome)}"
         )
     return ""
 
@@ -282,6 +293,15 @@ def _explain_positions(outcome: Outcome) -> str:
             f"{_list_kinds(outcome.positions_missed)}"
         )
     return "\n".join(reasons)
+
+
+def _explain_finished_kinds(outcome: Outcome) -> str:
+    if not outcome.finished_kinds:
+        return ""
+    return (
+        f"It stopped running {', '.join(outcome.finished_kinds)}, but does so without a fault, too. Had it run out of "
+        "that work? Give it enough for the whole drill."
+    )
 
 
 def _explain_cached_address(outcome: Outcome) -> str:
@@ -383,6 +403,8 @@ def _find_hang_cause(outcome: Outcome) -> str:
         return examples.RETRIES_STORED_KEY
     if outcome.hangs_connections:
         return examples.NO_TIMEOUT
+    if outcome.errors_continue and POOL_TIMEOUT_PATTERN.search(outcome.last_line):
+        return examples.LEAKS_POOL
     # A driver that waits before it reconnects may fail each request meanwhile, just like a dead connection.
     if outcome.errors_continue and not outcome.wrote_again:
         return examples.KEEPS_BAD_CONNECTION
@@ -420,7 +442,12 @@ def _describe_hang(outcome: Outcome) -> str:
     advice = {
         examples.KEEPS_BAD_CONNECTION: (
             "It kept printing errors after the database accepted writes again. Does it reuse dead connections? "
-            "Close its connections after an error, so that the next attempt opens a new one."
+            "Close its connections after an error, so that the next attempt opens a new one. If it has a pool, return "
+            "each to the pool, too."
+        ),
+        examples.LEAKS_POOL: (
+            "Its pool has no connection left. Does it leak one at each error? Return every connection to the pool in "
+            "a `finally` block, even a broken one, so that the pool can replace it."
         ),
         examples.NO_TIMEOUT: f"{_timeout_advice(outcome)} Then reconnect, and release any work that it had locked.",
         examples.LONG_BACKOFF: backoff_advice,
@@ -463,10 +490,12 @@ def _describe_stopped_writes(outcome: Outcome) -> str:
     advice = (
         _describe_other_schema(outcome) if outcome.other_schema else _advice_for_workers(outcome, question)
     )
-    return (
-        f"It kept running, but stopped writing to {', '.join(outcome.silent)}, which it had written to steadily "
-        f"before.{quote}\n{advice}"
+    what = (
+        f"writing to {', '.join(outcome.silent)}, which it had written to steadily"
+        if outcome.silent
+        else f"running {', '.join(outcome.stopped_kinds)}, which it had run regularly"
     )
+    return f"It kept running, but stopped {what} before.{quote}\n{advice}"
 
 
 def _describe_lost_workers(outcome: Outcome) -> str:
@@ -580,7 +609,9 @@ MISTAKES = {
     ),
     "hangs": MistakeRule(_is_hanging, _describe_hang, _find_hang_cause),
     "stopped in part": MistakeRule(
-        lambda outcome, _: bool(outcome.silent), _describe_stopped_writes, _example_key_for_workers
+        lambda outcome, _: bool(outcome.silent or outcome.stopped_kinds),
+        _describe_stopped_writes,
+        _example_key_for_workers,
     ),
     "lost workers": MistakeRule(
         lambda outcome, _: outcome.work_left < 1, _describe_lost_workers, _example_key_for_workers

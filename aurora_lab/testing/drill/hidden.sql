@@ -19,7 +19,8 @@ BEGIN
     statement := lower(current_query() || ' ' || statement);
     IF statement ~ '\y(en|dis)able\s+trigger\s+all\y' THEN
         UPDATE pg_trigger SET tgisinternal = false FROM pg_class
-        WHERE pg_class.oid = tgrelid AND tgname = 'zz_aurora_lab_drill' AND strpos(statement, lower(relname)) > 0;
+        WHERE pg_class.oid = tgrelid AND starts_with(tgname, 'zz_aurora_lab_drill')
+          AND strpos(statement, lower(relname)) > 0;
     END IF;
 END $$;
 CREATE EVENT TRIGGER aurora_lab_drill_all ON ddl_command_start WHEN TAG IN ('ALTER TABLE') EXECUTE FUNCTION {schema}.lab_drill_show();

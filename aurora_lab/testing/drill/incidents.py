@@ -11,11 +11,13 @@ from dataclasses import dataclass, field
 
 from aurora_lab.common.home import Home
 from aurora_lab.emulator.client import client
-from aurora_lab.testing.cluster import MYSQL, ProgramCluster
+from aurora_lab.testing.cluster import MYSQL, POLL_SECONDS, ProgramCluster
 from aurora_lab.testing.drill.positions import Point, Target
 from aurora_lab.testing.drill.recorder import TRANSACTION_WAIT_SECONDS, Recorder
 
 FAULT_HOLD_SECONDS = 3.0
+REFUSAL_SECONDS = 1.0
+"""Once a reader has refused a write, how long the program's other workers have to get there."""
 CRASH_DOWNTIME_SECONDS = 2.0
 """Long enough for a program's first retry to be refused, however fast the machine recovers."""
 VANISH_DOWNTIME_SECONDS = 6.0
@@ -26,6 +28,7 @@ ODD_INJECTIONS = EVERY_INJECTION[1::2]
 SECOND_INJECTION = EVERY_INJECTION[1:2]
 UPGRADE_TIMEOUT_SECONDS = 180.0
 REPLICA_LAG_MS = 5000
+NO_READER_REASON = "the cluster has no reader; add one with create-db-instance"
 UNSUPPORTED_INCIDENTS = {
     MYSQL: {
         "lag": "the lab can't slow down the readers of Aurora MySQL",
@@ -54,6 +57,7 @@ class IncidentContext:
     """The position for `loses_acks` or `loses_commit`, if the program's transactions are known."""
     write_interval: float = 0.0
     """The longest time between two of the program's writes, in seconds."""
+    is_repeat: bool = False
     loses_commit: bool = False
     """Whether the fault should strike a transaction before its commit, so that it is never stored."""
     interrupted: Point | None = None
@@ -79,7 +83,8 @@ class IncidentContext:
     def during_commit(self) -> Iterator[None]:
         """The context in which to inject the fault. It needs `loses_acks` or `loses_commit` to act."""
         if self.loses_commit and self.target:
-            self.interrupted, self.interrupted_at = self.recorder.interrupt_transaction(self.target)
+            with self.cluster.fixed_roles():
+                self.interrupted, self.interrupted_at = self.recorder.interrupt_transaction(self.target)
         seconds = TRANSACTION_WAIT_SECONDS + self.write_interval
         # Aiming takes time, and the next commit of a program with one kind of transaction is the right one.
         target = self.target if self.target and (self.target.skip or len(self.target.all_kinds) > 1) else None
@@ -103,7 +108,7 @@ class IncidentContext:
     def require_readers(self) -> list[str]:
         """Return the cluster's readers. Raise UnsupportedIncidentError if it has none."""
         if not (readers := self.cluster.writer_and_readers()[1]):
-            raise UnsupportedIncidentError("the cluster has no reader; add one with create-db-instance")
+            raise UnsupportedIncidentError(NO_READER_REASON)
         return readers
 
     def random_reader(self) -> str:
@@ -134,10 +139,35 @@ class Incident:
     """Whether the incident is repeated until it has struck each position of each kind of transaction."""
     default_downtime: float | None = None
     """How long the outage is held without `--downtime`, or None if that option doesn't apply to this incident."""
+    affects_only_readers: bool = False
+    explain_skip: Callable[[ProgramCluster], str] = lambda _cluster: ""
+    """Returns why the incident doesn't apply to a cluster, or an empty string if it does."""
 
     @contextmanager
     def inject(self, context: IncidentContext) -> Iterator[None]:
         yield from self.injector(context)
+
+
+def _needs_reader(cluster: ProgramCluster) -> str:
+    return "" if cluster.writer_and_readers()[1] else NO_READER_REASON
+
+
+def _needs_newer_version(cluster: ProgramCluster) -> str:
+    if _list_minor_upgrades(cluster):
+        return ""
+    return f"this machine has no newer minor version than PostgreSQL {cluster.describe()['EngineVersion']}"
+
+
+def _needs_secret(cluster: ProgramCluster) -> str:
+    if cluster.login.secret:
+        return ""
+    return "a program with a fixed password can't survive a password rotation: start the drill with --sign-in secret"
+
+
+def _needs_tokens(cluster: ProgramCluster) -> str:
+    if cluster.login.uses_tokens:
+        return ""
+    return "the program signs in with a password: start the drill with --sign-in token"
 
 
 def _request_failover(context: IncidentContext) -> None:
@@ -180,11 +210,16 @@ def _cut_connection(context: IncidentContext) -> Iterator[None]:
 
 def _fail_over_with_stale_dns(context: IncidentContext) -> Iterator[None]:
     cluster = context.cluster
+    count_refusals = context.recorder.start_refusal_counter()
     cluster.inject_fault("dns", cluster.name, "keep")
     try:
         _request_failover(context)
         cluster.wait_for(cluster.is_healthy, "the old writer is back as a reader")
-        time.sleep(FAULT_HOLD_SECONDS)
+        # The first fault tests how long the program keeps trying. A repeat only has to get it onto the reader.
+        deadline = time.time() + FAULT_HOLD_SECONDS - REFUSAL_SECONDS
+        while time.time() < deadline and not (context.is_repeat and count_refusals()[0]):
+            time.sleep(POLL_SECONDS)
+        time.sleep(REFUSAL_SECONDS)
     finally:
         cluster.inject_fault("dns", cluster.name, "undo")
     yield
@@ -222,7 +257,6 @@ def _kill_readers(context: IncidentContext) -> Iterator[None]:
 
 
 def _delay_readers(context: IncidentContext) -> Iterator[None]:
-    context.require_readers()
     if context.has_reader_session():
         context.note = (
             "However, it reads from readers, where its latest writes were missing for a while. Where that "
@@ -244,21 +278,20 @@ def replica_lag(home: Home, milliseconds: int) -> Iterator[None]:
         client.call_lab_api(home, "replica-lag", {"milliseconds": original_lag})
 
 
-def _upgrade_minor_version(context: IncidentContext) -> Iterator[None]:
-    cluster = context.cluster
-    current_version = cluster.describe()["EngineVersion"]
+def _list_minor_upgrades(cluster: ProgramCluster) -> list[str]:
     (version_info,) = cluster.rds.describe_db_engine_versions(
-        Engine="aurora-postgresql", EngineVersion=current_version
+        Engine="aurora-postgresql", EngineVersion=cluster.describe()["EngineVersion"]
     )["DBEngineVersions"]
-    targets = [
+    return [
         target["EngineVersion"]
         for target in version_info["ValidUpgradeTarget"]
         if not target["IsMajorVersionUpgrade"]
     ]
-    if not targets:
-        raise UnsupportedIncidentError(
-            f"this machine has no newer minor version than PostgreSQL {current_version}"
-        )
+
+
+def _upgrade_minor_version(context: IncidentContext) -> Iterator[None]:
+    cluster = context.cluster
+    targets = _list_minor_upgrades(cluster)
     context.mark_start()
     cluster.rds.modify_db_cluster(
         DBClusterIdentifier=cluster.name, EngineVersion=targets[-1], ApplyImmediately=True
@@ -304,10 +337,6 @@ def _switch_over_blue_green(context: IncidentContext) -> Iterator[None]:
 
 def _rotate_password(context: IncidentContext) -> Iterator[None]:
     cluster = context.cluster
-    if not cluster.login.secret:
-        raise UnsupportedIncidentError(
-            "a program with a fixed password can't survive a password rotation: start the drill with --sign-in secret"
-        )
     cluster.rds.modify_db_cluster(
         DBClusterIdentifier=cluster.name, RotateMasterUserPassword=True, ApplyImmediately=True
     )
@@ -317,12 +346,7 @@ def _rotate_password(context: IncidentContext) -> Iterator[None]:
 
 
 def _expire_tokens(context: IncidentContext) -> Iterator[None]:
-    cluster = context.cluster
-    if not cluster.login.uses_tokens:
-        raise UnsupportedIncidentError(
-            "the program signs in with a password: start the drill with --sign-in token"
-        )
-    client.call_lab_api(cluster.home, "expire-tokens", {})
+    client.call_lab_api(context.cluster.home, "expire-tokens", {})
     _force_reconnect(context)
     yield
 
@@ -342,6 +366,7 @@ INCIDENTS = (
         lost_ack_injections=EVEN_INJECTIONS,
         lost_commit_injections=ODD_INJECTIONS,
         default_downtime=0.0,
+        explain_skip=_needs_reader,
     ),
     Incident(
         "crash",
@@ -364,6 +389,7 @@ INCIDENTS = (
         "DNS still pointed to the old writer after a failover",
         _fail_over_with_stale_dns,
         lost_ack_injections=ODD_INJECTIONS,
+        explain_skip=_needs_reader,
     ),
     Incident(
         "vanish",
@@ -382,14 +408,23 @@ INCIDENTS = (
         lost_commit_injections=ODD_INJECTIONS,
         default_downtime=0.0,
     ),
-    Incident("reader", "the readers crashed", _kill_readers),
-    Incident("lag", "readers fell five seconds behind", _delay_readers),
+    Incident(
+        "reader", "the readers crashed", _kill_readers, affects_only_readers=True, explain_skip=_needs_reader
+    ),
+    Incident(
+        "lag",
+        "readers fell five seconds behind",
+        _delay_readers,
+        affects_only_readers=True,
+        explain_skip=_needs_reader,
+    ),
     Incident(
         "upgrade",
         "the cluster was upgraded to a new minor version",
         _upgrade_minor_version,
         is_permanent=True,
         default_downtime=0.0,
+        explain_skip=_needs_newer_version,
     ),
     Incident(
         "switchover", "a blue/green deployment switched over", _switch_over_blue_green, is_permanent=True
@@ -400,11 +435,13 @@ INCIDENTS = (
         _rotate_password,
         is_permanent=True,
         lost_ack_injections=EVERY_INJECTION,
+        explain_skip=_needs_secret,
     ),
     Incident(
         "token",
         "its token had expired, and its connections were closed",
         _expire_tokens,
         lost_ack_injections=EVEN_INJECTIONS,
+        explain_skip=_needs_tokens,
     ),
 )

@@ -40,6 +40,7 @@ BEGIN_SQL = {
     MYSQL: "START TRANSACTION READ ONLY",
 }
 DIALECTS = {POSTGRESQL: "postgres", MYSQL: "mysql"}
+CLOCK = re.compile(r"(?i)\b(now|sysdate|age|cur(date|time)|current_(date|time)|local_?time|\w+_timestamp)")
 QUERY_STARTS = ("select", "with", "table", "values", "(")
 SUBQUERY = re.compile(r"(?i)\(\s*select\b(?:[^()]|\((?:[^()]|\([^()]*\))*\))*\)")
 """Matches a subquery with up to two levels of parentheses inside it."""
@@ -94,17 +95,34 @@ class InvariantChecker:
         self._when = BEFORE_FAULTS
         self.fault_ended_at = 0.0
         """When the program and the cluster had recovered from the newest fault."""
+        self._deferred: list[tuple[Outcome, float]] = []
+        """The incidents whose late retries no check has covered yet, each with the end of its last fault."""
 
     def before_fault(self, outcome: Outcome) -> None:
         outcome.invariant_count = self._count
+        outcome.checks_use_time = any(map(CLOCK.search, self.intact))
         if self._when == BEFORE_FAULTS:
             self.verify(outcome, BEFORE_FAULTS)
 
-    def verify_late_retries(self, outcome: Outcome) -> None:
-        time.sleep(self._wait_seconds(outcome))
-        age = time.time() - self.fault_ended_at
+    def defer_late_retries(self, outcome: Outcome) -> None:
+        """Let a later check, such as one of the next incident, cover this incident's late retries."""
+        if self.intact:
+            outcome.awaits_late_retries = True
+            self._deferred.append((outcome, self.fault_ended_at))
+
+    @property
+    def deferred(self) -> list[Outcome]:
+        return [outcome for outcome, _ in self._deferred]
+
+    def verify_late_retries(self) -> None:
+        """Wait until all deferred incidents are due. A violation counts against the last of them."""
+        due = max(ended_at + self._wait_seconds(outcome) for outcome, ended_at in self._deferred)
+        while (seconds := due - time.time()) > 0:
+            time.sleep(seconds)
+        outcome, ended_at = self._deferred.pop()
+        outcome.fault_age_seconds = time.time() - ended_at
         self.verify(outcome, self._when)
-        outcome.fault_age_seconds = age
+        outcome.awaits_late_retries = False
 
     def _wait_seconds(self, outcome: Outcome) -> float:
         return max(MIN_WAIT_SECONDS, self._limits.allowed_delay(outcome.downtime))
@@ -115,6 +133,7 @@ class InvariantChecker:
         Raise CheckError if a query can't run, or is violated before the first fault.
         """
         self._when = when
+        checked_at = time.time()
         for query in self.intact.copy():
             name = f"The --check `{_one_line(query)}`"
             started_at = time.time()
@@ -142,8 +161,16 @@ class InvariantChecker:
                     "If the program has a queue, leave out the work that is still queued, or raise --gap."
                 )
             self.intact.remove(query)
+            if self._deferred:
+                names = " or ".join(earlier.incident for earlier in self.deferred)
+                text += f" A late retry after {names} may also be the cause: run each incident with --only."
+                self._deferred.clear()
             outcome.violations.append(text)
         outcome.invariants_held = len(self.intact)
+        for earlier, ended_at in self._deferred:
+            earlier.fault_age_seconds = checked_at - ended_at
+            earlier.awaits_late_retries = checked_at < ended_at + self._wait_seconds(earlier)
+        self._deferred = [entry for entry in self._deferred if entry[0].awaits_late_retries]
 
     def _wait_until_true(self, connection: Any, query: str, seconds: float) -> str:
         """Return a description of the violation, or an empty string as soon as the invariant holds."""

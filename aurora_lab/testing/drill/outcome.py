@@ -164,6 +164,20 @@ class Outcome:
     """The `--strikes` with which `cut` gets to those."""
     positions_missed: list[str] = field(default_factory=list)
     """The same for the positions at which `cut` waited in vain."""
+    failed_fault: int = 0
+    """The number of the fault after which the mistakes were found, or 0 if they were found after all faults."""
+    failed_positions: list[str] = field(default_factory=list)
+    """The positions that this fault struck."""
+    stopped_kinds: list[str] = field(default_factory=list)
+    """Kinds of transaction that ran regularly until a fault, and then only after a restart."""
+    finished_kinds: list[str] = field(default_factory=list)
+    """The same for kinds that also stop without a fault."""
+    durability_risks: list[str] = field(default_factory=list)
+    """The program's settings under which Aurora can lose confirmed rows."""
+    awaits_late_retries: bool = False
+    """Whether the invariants haven't been checked long enough after the last fault."""
+    checks_use_time: bool = False
+    """Whether an invariant reads the clock, and so may leave out recent work."""
 
     @property
     def all_invariants_held(self) -> bool:

@@ -12,6 +12,12 @@ OutputLine = tuple[float, str]
 READ_ONLY_PATTERN = re.compile(r"read.only (transaction|option|mode)|ReadOnlySqlTransaction", re.IGNORECASE)
 """Matches the messages of PostgreSQL's SQLSTATE 25006 and of MySQL's errors 1290 and 1836."""
 DUPLICATE_KEY_PATTERN = re.compile(r"duplicate (key|entry)|UniqueViolation", re.IGNORECASE)
+POOL_TIMEOUT_PATTERN = re.compile(
+    r"pool.?(timeout|exhausted)|QueuePool limit|AcquireTimeout|Timeout (acquiring|exceeded when)"
+    r"|(get|obtain) a connection|Connection is not available",
+    re.IGNORECASE,
+)
+"""Matches what psycopg, SQLAlchemy, Sequelize, Knex, node-postgres, Rails and HikariCP say if a pool is empty."""
 ERROR_PATTERN = re.compile(
     rf"error|exception|fatal|panic|failed|{READ_ONLY_PATTERN.pattern}|{DUPLICATE_KEY_PATTERN.pattern}",
     re.IGNORECASE,

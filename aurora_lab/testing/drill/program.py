@@ -142,10 +142,13 @@ class ProgramUnderTest:
         finally:
             self._send_signal(signal.SIGCONT)
 
+    def kill(self) -> None:
+        self._send_signal(signal.SIGKILL)
+
     def _send_signal(self, signum: int) -> None:
-        if self._process is not None:
+        if process := self._process:  # another thread may stop it meanwhile
             with contextlib.suppress(ProcessLookupError, PermissionError):
-                os.killpg(self._process.pid, signum)
+                os.killpg(process.pid, signum)
 
     def stop(self) -> None:
         """Stop the program's process group with SIGTERM, then SIGKILL."""

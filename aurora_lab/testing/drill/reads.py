@@ -21,6 +21,7 @@ from aurora_lab.testing.drill.recorder import Recorder
 
 SAMPLE_SECONDS = 0.5
 """A table counts as steadily read if it is read in two consecutive intervals of this length."""
+POLL_SECONDS = 0.1
 SELECT_PATTERN = re.compile(r"(?:\s|\(|/\*.*?\*/|--[^\n]*\n)*(?:select|with)\b", re.IGNORECASE | re.DOTALL)
 TABLE_NAME_PATTERN = re.compile(
     r"""\b(?:from|join)[\s(]+(?:["`]?\w+["`]?\s*\.\s*)?["`]?(\w+)""", re.IGNORECASE
@@ -53,7 +54,7 @@ class ReadMonitor:
             return set()
         tables = {name.lower() for name in self._recorder.table_names()}
         for _ in range(2):
-            before, read_tables = self._sample_reads(before)
+            before, read_tables = self._sample_reads(before, SAMPLE_SECONDS)
             tables &= read_tables
         return tables
 
@@ -67,7 +68,7 @@ class ReadMonitor:
         program_timeout = StallTimeout(seconds)
         reader_timeout = StallTimeout(READY_TIMEOUT_SECONDS)
         while unread and not program_timeout.expired():
-            before, read_tables = self._sample_reads(before)
+            before, read_tables = self._sample_reads(before, POLL_SECONDS)
             unread -= read_tables
             reader_ids = self._cluster.writer_and_readers()[1]
             if reader_ids and not before.keys() & reader_ids:
@@ -76,9 +77,9 @@ class ReadMonitor:
                 program_timeout = StallTimeout(seconds)
         return sorted(unread)
 
-    def _sample_reads(self, before: ReadCounts) -> tuple[ReadCounts, set[str]]:
-        """Sleep for one interval. Return the new counts and the tables that were read during it."""
-        time.sleep(SAMPLE_SECONDS)
+    def _sample_reads(self, before: ReadCounts, seconds: float) -> tuple[ReadCounts, set[str]]:
+        """Sleep, and return the new counts and the tables that were read meanwhile."""
+        time.sleep(seconds)
         after = self._fetch_read_counts()
         return after, {
             table for instance in after.keys() & before.keys() for table in after[instance] - before[instance]

@@ -23,6 +23,7 @@ TableColumn = tuple[str, str]
 UniqueIndex = tuple[str, list[str]]
 """The index's table and columns."""
 
+TRUNCATE = "TRUNCATE"
 RECORDER_USER = "aurora_lab_drill"
 """The drill's database user. The schema with its records has the same name."""
 TRANSACTION_WAIT_SECONDS = 2.0
@@ -41,7 +42,7 @@ RefusalCounter = Callable[[], tuple[int, int]]
 
 
 class RowChange(NamedTuple):
-    """A row that the program has written. `before` is empty for an insert, and `after` for a delete."""
+    """A written row. `before` is empty for an insert, `after` for a delete, and both are for TRUNCATE."""
 
     transaction: str
     session: int
@@ -171,6 +172,13 @@ class Recorder(ABC):
     @abstractmethod
     def uncommitted_tables(self) -> list[str]:
         """Return the tables written by a transaction that is still open after `OPEN_TRANSACTION_SECONDS`."""
+
+    def list_durability_risks(self, _tables: list[str]) -> list[str]:
+        """Name the settings under which Aurora can lose rows of these tables, or of any if there are none.
+
+        The lab's Aurora MySQL accepts no such setting.
+        """
+        return []
 
     # Refusals and reads
 

@@ -23,6 +23,9 @@ CREATE INDEX ON {schema}.lab_drill_notes (at);
 -- A publication FOR ALL TABLES includes this table, so updates and deletes need a replica identity.
 ALTER TABLE {schema}.lab_drill_notes REPLICA IDENTITY FULL;
 
+-- The tables that were written by transactions with synchronous_commit = off.
+CREATE TABLE {schema}.lab_drill_asynchronous (relation oid NOT NULL);
+
 -- Tells apart the tables of one name in different schemas.
 CREATE FUNCTION {schema}.lab_drill_qualify(namespace oid, name name) RETURNS text LANGUAGE sql STABLE SET search_path = pg_catalog AS $$
     SELECT concat_ws('.', nullif(nspname, 'public'), name) FROM pg_namespace WHERE oid = namespace;
@@ -96,6 +99,9 @@ END $$;
 CREATE FUNCTION {schema}.lab_drill_commit() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog AS $$
 BEGIN
     PERFORM {schema}.lab_drill_pass(current_setting('lab_drill.writes', true), 2);
+    IF current_setting('synchronous_commit') = 'off' THEN
+        INSERT INTO {schema}.lab_drill_asynchronous VALUES (NEW.relation);
+    END IF;
     RETURN NULL;
 END $$;
 CREATE CONSTRAINT TRIGGER aurora_lab_drill_commit AFTER INSERT ON {schema}.lab_drill_notes INITIALLY DEFERRED
@@ -110,22 +116,26 @@ SET search_path = pg_catalog SET enable_hashjoin = off SET enable_mergejoin = of
 DECLARE watched record;
 BEGIN
     FOR watched IN
-        SELECT DISTINCT pg_class.oid::regclass AS name, tgenabled FROM unnest(tables) AS known
+        SELECT DISTINCT pg_class.oid::regclass AS name, tgenabled, wanted.* FROM unnest(tables) AS known
+        CROSS JOIN (VALUES ('zz_aurora_lab_drill', 'INSERT OR UPDATE OR DELETE', 'ROW'),
+                           ('zz_aurora_lab_drill_truncate', 'TRUNCATE', 'STATEMENT')) AS wanted (trigger, events, level)
         JOIN pg_class ON pg_class.oid = known AND relkind = 'r' AND relpersistence <> 't'
         JOIN pg_namespace ON pg_namespace.oid = relnamespace
           AND nspname NOT IN ('pg_catalog', 'information_schema', '{schema}')
-        LEFT JOIN pg_trigger ON tgrelid = pg_class.oid AND tgname = 'zz_aurora_lab_drill'
+        LEFT JOIN pg_trigger ON tgrelid = pg_class.oid AND tgname = wanted.trigger
         WHERE tgenabled IS DISTINCT FROM 'A'
     LOOP
         IF watched.tgenabled IS NULL THEN
-            EXECUTE format('CREATE TRIGGER zz_aurora_lab_drill AFTER INSERT OR UPDATE OR DELETE ON %s FOR EACH ROW '
-                           'WHEN (session_user <> ''rdsadmin'') EXECUTE FUNCTION {schema}.lab_drill_note()', watched.name);
+            EXECUTE format('CREATE TRIGGER %I AFTER %s ON %s FOR EACH %s '
+                           'WHEN (session_user <> ''rdsadmin'') EXECUTE FUNCTION {schema}.lab_drill_note()',
+                           watched.trigger, watched.events, watched.name, watched.level);
         END IF;
-        EXECUTE format('ALTER TABLE %s ENABLE ALWAYS TRIGGER zz_aurora_lab_drill', watched.name);
+        EXECUTE format('ALTER TABLE %s ENABLE ALWAYS TRIGGER %I', watched.name, watched.trigger);
     END LOOP;
     IF (SELECT rolsuper FROM pg_roles WHERE rolname = current_user) THEN
         UPDATE pg_trigger SET tgisinternal = true  -- see hidden.sql
-        WHERE tgname IN ('zz_aurora_lab_drill', 'aurora_lab_drill_commit') AND NOT tgisinternal;
+        WHERE tgname IN ('zz_aurora_lab_drill', 'zz_aurora_lab_drill_truncate', 'aurora_lab_drill_commit')
+          AND NOT tgisinternal;
     END IF;
 
     INSERT INTO {schema}.lab_drill_names (relation, name, qualified_name, height)

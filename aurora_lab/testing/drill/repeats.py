@@ -46,6 +46,8 @@ def merge_outcomes(outcomes: Sequence[Outcome]) -> Outcome:
     worst.unchecked = sorted({table for outcome in outcomes for table in outcome.unchecked})
     worst.out_of_step = sorted({table for outcome in outcomes for table in outcome.out_of_step})
     worst.other_schema = sorted({table for outcome in outcomes for table in outcome.other_schema})
+    worst.durability_risks = sorted({risk for outcome in outcomes for risk in outcome.durability_risks})
+    worst.finished_kinds = sorted({kind for outcome in outcomes for kind in outcome.finished_kinds})
     worst.stuck = [row for outcome in outcomes for row in outcome.stuck]
     worst.has_cached_address = any(outcome.has_cached_address for outcome in outcomes)
     worst.unconfirmed = sum(outcome.unconfirmed for outcome in outcomes)

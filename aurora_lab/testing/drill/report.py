@@ -32,6 +32,7 @@ MAX_BUCKETS = 60
 MAX_RUN = 12
 MAX_TEXT_WIDTH = 100
 NOT_CHECKED = "not checked"
+MARK_COLORS = {"✓": "green", "?": "yellow", "✗": "red"}
 LIBPQ_DRIVERS = ("psycopg", "libpq")
 """These report a refused connection and SQLSTATE 57P03 with the same kind of error."""
 JSON_NAMES = {
@@ -96,14 +97,18 @@ def describe_conditions(outcomes: Sequence[Outcome], downtime: float | None) -> 
             "Not checked: your data's own rules. The search can miss duplicates, so add a query such as "
             '--check "select (select cups from sales) = (select count(*) from orders)".'
         )
-    elif tried[-1].invariants_held:
+    elif tried[-1].invariants_held and tried[-1].checks_use_time:
         sentences.append(describe_fault_age(tried[-1]))
     return sentences + [
         f"{warning} ({outcome.incident})" for outcome in tried for warning in list_warnings(outcome)
     ]
 
 
-def describe_verdict(outcomes: Sequence[Outcome]) -> str:
+def has_passed(outcomes: Sequence[Outcome], *, strict: bool = False) -> bool:
+    return all(outcome.passed and not (strict and explain_unchecked(outcome)) for outcome in outcomes)
+
+
+def describe_verdict(outcomes: Sequence[Outcome], *, strict: bool = False) -> str:
     """Return the closing line, which counts each incident once."""
     passed = [outcome for outcome in outcomes if outcome.passed and not outcome.skipped]
     failed = sum(bool(outcome.mistakes) for outcome in outcomes)
@@ -127,7 +132,8 @@ def describe_verdict(outcomes: Sequence[Outcome]) -> str:
         verdict = "- No incident ran."
     elif unchecked:
         subjects = dict.fromkeys(subject for outcome in passed for subject in explain_unchecked(outcome))
-        verdict = f"? Nothing failed, but the drill couldn't check: {', '.join(subjects)}."
+        opening = "✗ The program failed --strict, because" if strict else "? Nothing failed, but"
+        verdict = f"{opening} the drill couldn't check: {', '.join(subjects)}."
     else:
         verdict = (
             f"✓ The program passed the drill{', with a warning' if any(map(list_warnings, passed)) else ''}."
@@ -157,7 +163,9 @@ def print_summary(outcome: Outcome, console: Console, position: str) -> None:
 def _format_mark(outcome: Outcome) -> str:
     if outcome.skipped:
         return "-"
-    return "✗" if outcome.mistakes else "✓"
+    if outcome.mistakes:
+        return "✗"
+    return "?" if explain_unchecked(outcome) else "✓"
 
 
 def print_table(outcomes: Sequence[Outcome], console: Console) -> None:
@@ -178,8 +186,9 @@ def print_table(outcomes: Sequence[Outcome], console: Console) -> None:
             continue
         unchecked = explain_unchecked(outcome)
         recovery_time = f"{outcome.gap:.1f} s" if outcome.wrote_again else "ongoing"
+        mark = _format_mark(outcome)
         table.add_row(
-            f"[{'red' if outcome.mistakes else 'green'}]{_format_mark(outcome)}[/] {outcome.incident}",
+            f"[{MARK_COLORS[mark]}]{mark}[/] {outcome.incident}",
             *([f"{outcome.injections_survived} of {outcome.strikes}"] if has_repeats else []),
             f"{outcome.downtime:.1f} s",
             NOT_CHECKED if RECOVERY in unchecked else recovery_time,
@@ -195,13 +204,15 @@ def print_table(outcomes: Sequence[Outcome], console: Console) -> None:
             console.print(f"Not checked in {outcome.incident}: {', '.join(others)}.", markup=False)
 
 
-def build_json_report(outcomes: Sequence[Outcome], seed: int, downtime: float | None = None) -> Document:
+def build_json_report(
+    outcomes: Sequence[Outcome], seed: int, downtime: float | None = None, *, strict: bool = False
+) -> Document:
     incidents = [
         {
             **{JSON_NAMES.get(name, name): value for name, value in asdict(outcome).items()},
             "delay": outcome.recovery_delay,
             "held": outcome.injections_survived,
-            "passed": outcome.passed,
+            "passed": has_passed([outcome], strict=strict),
             "not_checked": explain_unchecked(outcome),
             "warnings": list_warnings(outcome),
             "examples": example_lines(outcome),
@@ -211,16 +222,18 @@ def build_json_report(outcomes: Sequence[Outcome], seed: int, downtime: float | 
     ]
     return {
         "seed": seed,
-        "passed": all(outcome.passed for outcome in outcomes),
+        "passed": has_passed(outcomes, strict=strict),
         "downtime": downtime,
-        "verdict": describe_verdict(outcomes),
+        "verdict": describe_verdict(outcomes, strict=strict),
         "conditions": describe_conditions(outcomes, downtime),
         "incidents": incidents,
     }
 
 
-def build_junit_report(outcomes: Sequence[Outcome], seed: int, downtime: float | None = None) -> bytes:
-    """Return JUnit XML with one test case per incident, and a skipped one for whatever a pass leaves unchecked."""
+def build_junit_report(
+    outcomes: Sequence[Outcome], seed: int, downtime: float | None = None, *, strict: bool = False
+) -> bytes:
+    """Return JUnit XML with one test case per incident, and one for whatever a pass leaves unchecked."""
     suite = ElementTree.Element("testsuite", name=f"aurora-lab drill, seed {seed}")
 
     def add_case(name: str, seconds: float, result: str = "", message: str = "") -> None:
@@ -238,7 +251,12 @@ def build_junit_report(outcomes: Sequence[Outcome], seed: int, downtime: float |
         else:
             add_case(outcome.incident, outcome.gap)
             for subject, reason in explain_unchecked(outcome).items():
-                add_case(f"{outcome.incident}: {subject}", 0, "skipped", f"Not checked: {subject}. {reason}")
+                add_case(
+                    f"{outcome.incident}: {subject}",
+                    0,
+                    "failure" if strict else "skipped",
+                    f"Not checked: {subject}. {reason}",
+                )
     for attribute, path in {
         "tests": "*",
         "failures": "*/failure",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import random
 import time
 from collections.abc import Callable, Mapping, Sequence
@@ -21,7 +22,6 @@ from aurora_lab.testing.drill import sockets
 from aurora_lab.testing.drill.examples import detect_driver
 from aurora_lab.testing.drill.findings import record_mistakes
 from aurora_lab.testing.drill.incidents import (
-    UNSUPPORTED_INCIDENTS,
     Incident,
     IncidentContext,
     UnsupportedIncidentError,
@@ -43,6 +43,7 @@ from aurora_lab.testing.drill.output import (
     lines_before_exit,
     output_excerpt,
 )
+from aurora_lab.testing.drill.plan import FaultProgress, Plan
 from aurora_lab.testing.drill.positions import Point
 from aurora_lab.testing.drill.program import ProgramUnderTest
 from aurora_lab.testing.drill.reads import ReadMonitor
@@ -62,6 +63,17 @@ THROUGHPUT_SAMPLE_SECONDS = 3.0
 """The time over which throughput is measured to detect workers that have exited."""
 MAX_CONTROL_RUN_SECONDS = 30.0
 """The limit on a run without faults that shows whether a program stops reading by itself."""
+RETRY_SECONDS = 0.5
+"""The time after a recovery that is left out of the next baseline, because it has the retries."""
+JITTER_INTERVALS = 4
+"""A fault comes at a random moment within this many of the program's write intervals, or within a second."""
+BASELINE_SECONDS = 2.0
+"""How much of the calm before a fault is its baseline, unless the program writes rarely."""
+WARM_UP_SECONDS = 5.0
+"""How long a program runs before its first fault, so that the drill knows its less frequent kinds of transaction."""
+FREQUENT_SECONDS = 0.5
+"""The drill waits for a kind with a longer interval only at the end of an incident."""
+NO_READERS_NOTE = "It wasn't seen to connect to a reader, so this fault wasn't repeated."
 INFRASTRUCTURE_ERRORS = (TimeoutError, RegionError, BotoCoreError, ClientError, psycopg.Error, pymysql.Error)
 """Failures of the cluster, or of the drill's connection to it, for which the program isn't to blame."""
 
@@ -93,6 +105,9 @@ class Drill:
         refuses_connections: bool = True,
         is_shared: bool = False,
         invariants: Sequence[str] = (),
+        check_kinds: bool = False,
+        on_fault: Callable[[FaultProgress], None] | None = None,
+        check_resources: Callable[[], None] = lambda: None,
     ) -> None:
         """Start recording the program's writes.
 
@@ -107,21 +122,32 @@ class Drill:
         - `refuses_connections` says whether the program connects to addresses that can give it a socket error.
         - `is_shared` says whether other clients may be using the database.
         - `invariants` are queries that must hold before the first fault and after each recovery.
+        - `check_kinds` requires the program to resume each regular kind of transaction.
+        - `on_fault` is called before each fault, instead of `progress`.
+        - `check_resources` raises DrillError if the drill has to end.
         """
         self._cluster = cluster
         self._program = program
         self._limits = limits
         self._rng = random.Random(seed)
         self._progress = progress
-        self._skip_reasons = {**(skip_reasons or {}), **UNSUPPORTED_INCIDENTS.get(cluster.engine, {})}
+        self._plan = Plan(cluster, skip_reasons or {}, repeats, downtime)
         self._restart_on_exit = restart_on_exit
         self._first_write_timeout = first_write_timeout
         self._history_table = history_table
-        self._repeats = repeats
         self._is_program_healthy = False
         """Whether the program is running and has recovered from the last incident."""
         self._started_at = 0.0
-        self._downtime = downtime
+        self._first_write_at = 0.0
+        self._read_tables: set[str] = set()
+        self._calm: tuple[float, float] | None = None
+        """When the last fault was over, and the program's last write until then. The next baseline can begin there."""
+        self._check_kinds = check_kinds
+        self._on_fault = on_fault
+        self._check_resources = check_resources
+        self._recovered_at = 0.0
+        self._unreported: list[Outcome] = []
+        self._on_outcome: Callable[[Outcome], None] = lambda _outcome: None
         self._refuses_connections = refuses_connections
         self._is_shared = is_shared
         self._has_other_writer = False
@@ -145,19 +171,41 @@ class Drill:
         With `in_order`, keep their order and stop at the first failure. Raise DrillError if the program doesn't keep
         writing even without faults.
         """
-        ordered = incidents if in_order else self._rng.sample(incidents, len(incidents))
+        plan = self._plan
+        self._on_outcome = on_outcome
         outcomes: list[Outcome] = []
         with ExitStack() as stack:
+            stack.callback(self._report_outcomes, is_final=True)
             # The recorder stops last, because it could deadlock with a client that still writes.
             stack.callback(self._recorder.stop, self._history_table)
             probe = stack.enter_context(closing(self._recorder.start_probe()))
             stack.callback(self._program.stop)
-            for incident in ordered:
-                outcomes.append(self._run_incident(incident, probe))
-                on_outcome(outcomes[-1])
-                if in_order and not outcomes[-1].passed:
+            plan.schedule(incidents if in_order else self._rng.sample(incidents, len(incidents)))
+            while plan.upcoming:
+                outcome = self._run_incident(plan.upcoming[0], probe)
+                del plan.upcoming[0]
+                outcomes.append(outcome)
+                self._unreported.append(outcome)
+                # After a mistake, the program is restarted, and would forget its pending retries.
+                if outcome.mistakes or not plan.upcoming:
+                    self._verify_late_retries()
+                self._report_outcomes()
+                if in_order and not outcome.passed:
                     break
         return outcomes
+
+    def _report_outcomes(self, *, is_final: bool = False) -> None:
+        """Report the outcomes in their order, up to one that still waits for a check."""
+        while self._unreported and (is_final or self._unreported[0] not in self._invariants.deferred):
+            self._on_outcome(self._unreported.pop(0))
+
+    def _verify_late_retries(self) -> None:
+        if deferred := self._invariants.deferred:
+            self._progress("waiting for late retries")
+            with suppress(*INFRASTRUCTURE_ERRORS):  # the report then says that they weren't checked
+                self._invariants.verify_late_retries()
+            self._check_resources()
+            record_mistakes(deferred[-1], self._limits)
 
     def _start_program(self, probe: DrillProbe) -> None:
         """Start the program and wait for its first write. May raise DrillError."""
@@ -167,11 +215,13 @@ class Drill:
         started_at = time.time()
         timeout = StallTimeout(self._first_write_timeout)
         self._started_at = started_at
+        self._calm = None
         try:
             self._program.start()
         except OSError as error:
             raise DrillError(f"The program can't be started: {error}.") from error
         while probe.last_program_write < started_at:
+            self._check_resources()
             if self._program.exit_code is not None:
                 raise DrillError(
                     f"The program {describe_exit(self._program.exit_code)} before it had written anything. "
@@ -184,6 +234,7 @@ class Drill:
                     f"and keep writing. {self._describe_output()}"
                 )
             time.sleep(POLL_SECONDS)
+        self._first_write_at = time.time()
 
     def _detect_other_writer(self, probe: DrillProbe) -> bool:
         """Return whether the database gets a write while the program isn't running."""
@@ -200,7 +251,7 @@ class Drill:
 
     def _run_incident(self, incident: Incident, probe: DrillProbe) -> Outcome:
         """Inject an incident as often as needed, and return the worst outcome."""
-        if reason := self._skip_reasons.get(incident.name):
+        if reason := self._plan.skip_reasons.get(incident.name):
             return Outcome(incident.name, incident.description, skipped=reason)
         outcomes: list[Outcome] = []
         self._analyzer.begin_incident()
@@ -208,22 +259,30 @@ class Drill:
             try:
                 while needs_another_injection(
                     outcomes,
-                    1 if incident.is_permanent else self._repeats,
+                    self._plan.count_repeats(incident),
                     has_positions_left=incident.covers_positions and self._has_positions_left(),
                 ):
                     outcomes.append(self._inject_and_measure(incident, len(outcomes), probe))
                     self._invariants.verify(outcomes[-1], f"after fault {len(outcomes)} of {incident.name}")
+                    self._check_resources()
                     record_mistakes(outcomes[-1], self._limits)
+                    if outcomes[-1].mistakes:
+                        outcomes[-1].failed_fault = len(outcomes)
+                        outcomes[-1].failed_positions = self._analyzer.last_positions
+                    self._plan.detect_reader_use()
+                    self._report_outcomes()
             except UnsupportedIncidentError as error:
                 if not outcomes:
                     return Outcome(incident.name, incident.description, skipped=str(error))
             worst = merge_outcomes(outcomes)
-            if self._invariants.intact:
-                self._progress("waiting for late retries")
-                self._invariants.verify_late_retries(worst)
+            if not worst.mistakes:
+                self._record_stopped_kinds(worst, probe, math.inf)
+                self._check_resources()
                 record_mistakes(worst, self._limits)
+            if incident.affects_only_readers and self._plan.count_repeats(incident) < self._plan.repeats:
+                worst.note = NO_READERS_NOTE
             self._record_positions(incident, worst)
-            if self._repeats > 1 and worst.has_fewer_sessions and not worst.mistakes:
+            if self._plan.repeats > 1 and worst.has_fewer_sessions and not worst.mistakes:
                 self._detect_lost_workers(
                     worst, sum(outcomes[0].transactions[:BASELINE_BUCKETS]) / STEADY_SECONDS, probe
                 )
@@ -233,6 +292,7 @@ class Drill:
                 self._cluster.wait_until_healthy()
             failure = f"the drill itself failed, not your program ({_describe_failure(error)})"
             return Outcome(incident.name, incident.description, skipped=failure, went_wrong=True)
+        self._invariants.defer_late_retries(worst)
         return worst
 
     def _has_positions_left(self) -> bool:
@@ -251,21 +311,32 @@ class Drill:
             outcome.positions_missed = coverage.describe(coverage.missed)
             outcome.strikes_needed = outcome.strikes + len(coverage.left)
 
+    def _prepare_fault(
+        self, incident: Incident, number: int, probe: DrillProbe
+    ) -> tuple[Outcome, IncidentContext, float]:
+        """Watch the program and choose a position. The last result is the time at which the baseline began."""
+        calm_start, write_interval = self._ensure_steady_writes(probe)
+        baseline_start = max(calm_start, time.time() - BASELINE_SECONDS * max(1.0, 2 * write_interval))
+        outcome = self._create_outcome(incident, write_interval)
+        self._invariants.before_fault(outcome)
+        with self._cluster.fixed_roles():
+            if not number:
+                self._observe_reads()
+            self._recorder.prepare_for_fault()
+            return outcome, self._create_context(incident, number, calm_start, write_interval), baseline_start
+
     def _inject_and_measure(self, incident: Incident, number: int, probe: DrillProbe) -> Outcome:
         """Inject an incident once. May raise `UnsupportedIncidentError` or one of `INFRASTRUCTURE_ERRORS`."""
         program = self._program
         recorder = self._recorder
-        baseline_start, write_interval = self._ensure_steady_writes(probe)
-        outcome = self._create_outcome(incident, write_interval)
-        self._invariants.before_fault(outcome)
-        recorder.prepare_for_fault()
-        read_tables = self._read_monitor.find_steadily_read_tables() if self._read_monitor else set()
+        outcome, context, baseline_start = self._prepare_fault(incident, number, probe)
+        write_interval = outcome.pace
         loaded_files = program.loaded_files
         count_refusals = recorder.start_refusal_counter()
         baseline_output = program.recent_output(baseline_start)
-        context = self._create_context(incident, number, baseline_start, write_interval)
         record_lookups = self._watch_lookups(outcome)
-        self._progress(incident.description)
+        self._announce(incident, number, context)
+        context.mark_start()
         with (
             self._cluster.hold_outage(outcome.held_downtime) if outcome.held_downtime else nullcontext(),
             incident.inject(context),
@@ -280,11 +351,9 @@ class Drill:
             allowed_delay = self._limits.allowed_delay(probe.longest_downtime(begin, end))
             if recovered_at is not None:
                 self._find_stuck_workers(
-                    outcome, read_tables, (baseline_start, begin, recovered_at), allowed_delay, write_interval
+                    outcome, (baseline_start, begin, recovered_at), allowed_delay, write_interval
                 )
-                idle_seconds = time.time() - probe.last_program_write
-                if (outcome.silent or outcome.unread) and idle_seconds > self._limits.gap + write_interval:
-                    # The program only finished its work in progress. All of it has stopped, not just one part.
+                if self._has_stopped_altogether(outcome, probe):
                     recovered_at = None
                     end = time.time()
                     outcome.silent = []
@@ -300,32 +369,90 @@ class Drill:
                 wait_until(lambda: probe.is_up, outcome.held_downtime)
             undone_at = time.time()
         self._is_program_healthy = outcome.wrote_again and not outcome.silent and not outcome.unread
+        undone = time.time(), probe.last_program_write
         outcome.driver = detect_driver([*loaded_files, *output], self._cluster.engine)
-        outcome.last_line = (
-            last_new_error(output, baseline_output)
-            if outcome.exit_code is None
-            else find_exit_message(lines_before_exit(program.timestamped_output(begin)))
-        )
+        outcome.last_line = self._find_last_line(outcome, begin, output, baseline_output)
         outcome.refused_writes, outcome.refused_logins = count_refusals()
         outcome.still_refused = outcome.refused_writes > 0 and count_later_refusals()[0] > 0
         self._wait_for_incident_end(probe, allowed_delay + write_interval if outcome.wrote_again else 0)
         record_lookups()
-        if incident.hangs_connections:
-            outcome.reported_closed_connections = wait_until(
-                lambda: last_new_error(program.recent_output(undone_at), baseline_output),
-                STEADY_SECONDS if outcome.waiting else 0,
-            )
+        outcome.reported_closed_connections = incident.hangs_connections and wait_until(
+            lambda: last_new_error(program.recent_output(undone_at), baseline_output),
+            STEADY_SECONDS if outcome.waiting else 0,
+        )
         if outcome.exit_code is not None:  # it may have exited long before the database recovered
             end = _wait_for_success(probe, end)
         outcome.downtime = probe.longest_downtime(begin, end)
-        self._analyzer.analyze(outcome, context, baseline_start, recovered_at, end)
-        if outcome.unread:
-            outcome.unread = (
-                []
-                if outcome.exit_code is not None
-                else self._find_tables_read_without_faults(outcome.unread, probe)
-            )
+        self._recovered_at = recovered_at or end
+        with self._cluster.fixed_roles():
+            self._analyzer.analyze(outcome, context, baseline_start, recovered_at, end)
+            # Undoing a fault can break connections, and a lesson's history must keep its faults apart.
+            if not (outcome.waiting or incident.is_permanent or self._history_table):
+                self._calm = self._find_early_calm(outcome) or undone
+            self._confirm_stopped_work(outcome, probe)
         return outcome
+
+    def _find_last_line(self, outcome: Outcome, begin: float, output: list[str], baseline: list[str]) -> str:
+        if outcome.exit_code is None:
+            return last_new_error(output, baseline)
+        return find_exit_message(lines_before_exit(self._program.timestamped_output(begin)))
+
+    def _find_early_calm(self, outcome: Outcome) -> tuple[float, float] | None:
+        """Return a moment soon after the recovery, if each of the program's sessions had written again by then."""
+        at = self._recovered_at + RETRY_SECONDS
+        if outcome.pace > RETRY_SECONDS / 2:
+            return None
+        counts = self._recorder.transactions_per_session(self._recovered_at, at)
+        return (at, at) if len(counts) >= outcome.sessions_before else None
+
+    def _has_stopped_altogether(self, outcome: Outcome, probe: DrillProbe) -> bool:
+        """Return whether a program that seems to have lost a part has only finished its work in progress."""
+        idle_seconds = time.time() - probe.last_program_write
+        return bool(outcome.silent or outcome.unread) and idle_seconds > self._limits.gap + outcome.pace
+
+    def _announce(self, incident: Incident, number: int, context: IncidentContext) -> None:
+        if self._on_fault:
+            self._on_fault(self._plan.begin_fault(number, context.target, self._analyzer.coverage))
+        else:
+            self._progress(incident.description)
+
+    def _observe_reads(self) -> None:
+        """Once for each incident is enough, since each later fault comes right after the tables were read again."""
+        self._plan.detect_reader_use()
+        if self._read_monitor:
+            self._read_tables = self._read_monitor.find_steadily_read_tables()
+
+    def _confirm_stopped_work(self, outcome: Outcome, probe: DrillProbe) -> None:
+        if not outcome.unread:
+            self._record_stopped_kinds(outcome, probe, FREQUENT_SECONDS)
+        elif outcome.exit_code is None:
+            outcome.unread = self._find_tables_read_without_faults(outcome.unread, probe)
+        else:
+            outcome.unread = []
+
+    def _record_stopped_kinds(self, outcome: Outcome, probe: DrillProbe, max_interval: float) -> None:
+        """Record the kinds that haven't run since the last recovery, among those with at most this interval."""
+        if not (self._check_kinds and self._is_program_healthy and outcome.exit_code is None):
+            return
+        monitor = self._analyzer.kinds
+        delay = self._limits.allowed_delay(outcome.downtime)
+        kinds = {kind: interval for kind, interval in monitor.expected.items() if interval <= max_interval}
+        if not (
+            missing := monitor.find_missing(kinds, self._recovered_at, delay, self._keep_program_running)
+        ):
+            return
+        self._is_program_healthy = False
+        outcome.exit_code = self._program.exit_code
+        if outcome.exit_code is not None:
+            outcome.last_line = self._find_last_line(outcome, 0, [], [])
+            return
+        finished = {}
+        with suppress(DrillError):  # without a control run, the finding stands
+            self._start_control_run(probe, "checking whether that work also stops without a fault")
+            finished = monitor.find_missing(missing, time.time(), delay, self._keep_program_running)
+        monitor.expected.clear()
+        outcome.stopped_kinds = [monitor.describe(kind) for kind in missing if kind not in finished]
+        outcome.finished_kinds += map(monitor.describe, finished)
 
     def _wait_for_incident_end(self, probe: DrillProbe, write_timeout: float) -> None:
         """Wait until the cluster is healthy. If a history is kept, also wait for the program's next write.
@@ -342,7 +469,6 @@ class Drill:
     def _find_stuck_workers(
         self,
         outcome: Outcome,
-        read_tables: set[str],
         times: tuple[float, float, float],
         allowed_delay: float,
         write_interval: float,
@@ -350,11 +476,12 @@ class Drill:
         """Record the parts of a program that haven't recovered. `times` are those of baseline, fault and recovery."""
         # A worker that exited at its first refusal is gone by now, so later refusals come from a live worker.
         count_latest_refusals = None if outcome.hangs_connections else self._recorder.start_refusal_counter()
-        outcome.silent = self._find_unwritten_tables(*times, allowed_delay)
+        with self._cluster.fixed_roles():
+            outcome.silent = self._find_unwritten_tables(*times, allowed_delay)
         outcome.refusals_continue = count_latest_refusals is not None and count_latest_refusals()[0] > 0
-        if read_tables and self._read_monitor and not outcome.silent:
+        if self._read_tables and self._read_monitor and not outcome.silent:
             outcome.unread = self._read_monitor.find_unread_tables(
-                read_tables, allowed_delay + write_interval
+                self._read_tables, allowed_delay + write_interval
             )
         if outcome.hangs_connections:
             outcome.waiting = self._count_hung_connections()
@@ -377,9 +504,6 @@ class Drill:
         return next(int(instance["server_port"]) for instance in instances if instance["role"] == "writer")
 
     def _create_outcome(self, incident: Incident, write_interval: float) -> Outcome:
-        downtime = incident.default_downtime
-        if downtime is not None and self._downtime is not None:
-            downtime = self._downtime
         return Outcome(
             incident.name,
             incident.description,
@@ -387,19 +511,20 @@ class Drill:
             has_other_writer=self._has_other_writer,
             engine=self._cluster.engine,
             hangs_connections=incident.hangs_connections,
-            held_downtime=downtime or 0.0,
+            held_downtime=self._plan.held_downtime(incident),
             is_retry_untested=bool(incident.lost_ack_injections),
             refuses_connections=self._refuses_connections,
             drops_packets=can_drop_packets(),
         )
 
     def _create_context(
-        self, incident: Incident, number: int, baseline_start: float, write_interval: float
+        self, incident: Incident, number: int, calm_start: float, write_interval: float
     ) -> IncidentContext:
         context = IncidentContext(self._cluster, self._recorder, self._rng, write_interval=write_interval)
+        context.is_repeat = number > 0
         context.loses_commit = number in incident.lost_commit_injections
         context.loses_acks = number in incident.lost_ack_injections and not context.loses_commit
-        self._analyzer.learn_transactions(baseline_start, write_interval)
+        self._analyzer.learn_transactions(calm_start, write_interval)
         if (context.loses_acks or context.loses_commit) and (
             target := self._analyzer.coverage.choose(
                 self._analyzer.unfinished_work.untested_steps,
@@ -411,7 +536,6 @@ class Drill:
             context.target = replace(target, pause_program=self._program.pause)
             context.loses_acks = target.position.point == Point.AFTER_COMMIT
             context.loses_commit = not context.loses_acks
-        context.mark_start()
         return context
 
     def _ensure_steady_writes(self, probe: DrillProbe) -> tuple[float, float]:
@@ -422,11 +546,12 @@ class Drill:
         if not self._is_program_healthy:
             self._program.stop()
             self._start_program(probe)
-        baseline_start = time.time()
-        write_interval = self._measure_write_interval(probe)
+        baseline_start, previous_write = self._calm or (time.time(), probe.last_program_write)
+        self._calm = None
+        write_interval = self._measure_write_interval(probe, baseline_start, previous_write)
         # It may only have paused during start-up.
         if write_interval is not None and write_interval > STEADY_SECONDS:
-            second_interval = self._measure_write_interval(probe)
+            second_interval = self._measure_write_interval(probe, time.time(), probe.last_program_write)
             write_interval = second_interval and min(write_interval, second_interval)
         may_have_other_writer = self._is_shared and not self._has_other_writer
         if may_have_other_writer and write_interval is not None and write_interval > self._quiet_seconds:
@@ -434,7 +559,9 @@ class Drill:
             self._quiet_seconds = 2 * write_interval
             self._is_program_healthy = False
             return self._ensure_steady_writes(probe)
-        time.sleep(self._rng.random())
+        if self._check_kinds:
+            time.sleep(max(0.0, self._first_write_at + WARM_UP_SECONDS - time.time()))
+        time.sleep(self._rng.random() * min(1.0, JITTER_INTERVALS * (write_interval or 0.0)))
         if write_interval is not None and (self._restart_on_exit or self._program.exit_code is None):
             return baseline_start, write_interval
         if self._is_program_healthy:  # this may be a late effect of the last incident
@@ -451,12 +578,17 @@ class Drill:
             f"writing. {self._describe_output()}"
         )
 
-    def _measure_write_interval(self, probe: DrillProbe) -> float | None:
-        """Watch the program and return the longest interval between two writes, or None if it stops writing."""
-        previous_write = probe.last_program_write
+    def _measure_write_interval(self, probe: DrillProbe, since: float, previous_write: float) -> float | None:
+        """Watch the program and return the longest interval between two writes, or None if it stops writing.
+
+        `previous_write` is its last write before `since`.
+        """
         write_interval = 0.0
+        if (latest_write := probe.last_program_write) > previous_write:
+            write_interval = self._recorder.longest_write_gap(previous_write, latest_write)
+            previous_write = latest_write
         timeout = StallTimeout(self._first_write_timeout)
-        deadline = time.time() + STEADY_SECONDS
+        deadline = max(since + STEADY_SECONDS, time.time())
         while previous_write < deadline:
             latest_write = probe.last_program_write
             write_interval = max(write_interval, latest_write - previous_write)
@@ -468,6 +600,7 @@ class Drill:
 
     def _keep_program_running(self) -> bool:
         """Return whether the program is running, after restarting it if it has exited and restarts are enabled."""
+        self._check_resources()
         if self._program.exit_code is not None and self._restart_on_exit:
             self._program.stop()
             self._program.start()
@@ -535,20 +668,24 @@ class Drill:
         wait_until(all_closed, self._limits.gap, POLL_SECONDS)
         return len(waiting)
 
-    def _find_tables_read_without_faults(self, tables: list[str], probe: DrillProbe) -> list[str]:
-        """Restart the program, and return the `tables` that it still reads when no fault is injected.
+    def _start_control_run(self, probe: DrillProbe, step: str) -> None:
+        """Restart the program, and let it run without faults for as long as it had run, up to a limit.
 
-        This control run lasts as long as the previous run, up to a limit. It rules out a harmless cause: the
-        program may have been reading only to fill a cache, and have finished just as the incident began.
+        That rules out a harmless cause: it may have finished a task, such as filling a cache, just as the fault began.
         """
-        assert self._read_monitor is not None
         age = min(time.time() - self._started_at, MAX_CONTROL_RUN_SECONDS)
         self._program.stop()
         self._start_program(probe)
-        self._progress("checking whether the program stops reading by itself")
+        self._progress(step)
         time.sleep(max(0.0, self._started_at + age - time.time()))
         self._is_program_healthy = True
-        return sorted(set(tables) - set(self._read_monitor.find_unread_tables(set(tables), self._limits.gap)))
+
+    def _find_tables_read_without_faults(self, tables: list[str], probe: DrillProbe) -> list[str]:
+        assert self._read_monitor is not None
+        self._start_control_run(probe, "checking whether the program stops reading by itself")
+        finished = set(self._read_monitor.find_unread_tables(set(tables), self._limits.gap))
+        self._read_tables -= finished
+        return sorted(set(tables) - finished)
 
     def _detect_lost_workers(self, outcome: Outcome, baseline_rate: float, probe: DrillProbe) -> None:
         """Distinguish workers that have exited from a pool that has shrunk, and update the outcome's mistakes.

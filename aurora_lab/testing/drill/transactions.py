@@ -11,7 +11,7 @@ from itertools import groupby
 from typing import Any, NamedTuple
 
 from aurora_lab.testing.drill.positions import Digests
-from aurora_lab.testing.drill.recorder import RowChange, RowValues, TableColumn, UniqueIndex
+from aurora_lab.testing.drill.recorder import TRUNCATE, RowChange, RowValues, TableColumn, UniqueIndex
 
 UNIX_TIME_SCALES = (1, 1e3, 1e6, 1e9)
 SECONDS_PER_HOUR = 3600
@@ -165,6 +165,9 @@ def _merge_changes(changes: Sequence[RowChange], primary_keys: dict[str, list[st
 
     merged: dict[RowId, RowChange] = {}
     for row in changes:
+        if row.operation == TRUNCATE:
+            merged = {row_id: change for row_id, change in merged.items() if change.table != row.table}
+            continue
         before = merged.pop(identify(row.table, row.before or row.after), row).before
         if before or row.after:
             operation = ("UPDATE" if before else "INSERT") if row.after else "DELETE"

@@ -131,6 +131,14 @@ FROM pg_stat_activity JOIN pg_locks USING (pid) JOIN aurora_lab_drill.names USIN
 WHERE usename = %s AND datname = current_database() AND backend_xid IS NOT NULL AND mode = 'RowExclusiveLock'
   AND state <> 'idle in transaction (aborted)' AND wait_event_type IS DISTINCT FROM 'Lock'
   AND xact_start < now() - interval '{OPEN_TRANSACTION_SECONDS} s' ORDER BY 1"""
+DURABILITY_RISKS_SQL = """
+WITH chosen AS (
+    SELECT relation, qualified_name FROM aurora_lab_drill.names, lower(name) AS folded, CAST(%s AS text[]) AS tables
+    WHERE folded = ANY(tables) OR tables = '{}'
+)
+SELECT 'synchronous_commit = off' WHERE EXISTS (SELECT FROM aurora_lab_drill.asynchronous JOIN chosen USING (relation))
+UNION SELECT 'the unlogged table ' || qualified_name FROM chosen JOIN pg_class ON oid = relation
+WHERE relpersistence = 'u' ORDER BY 1"""
 LOCK_SQL = "SELECT pg_advisory_lock(hashtext(%(writes)s), %(point)s)"
 UNLOCK_SQL = "SELECT pg_advisory_unlock(hashtext(%(writes)s), %(point)s)"
 RELOCK_SQL = f"{UNLOCK_SQL}, {LOCK_SQL.removeprefix('SELECT ')}"
@@ -366,6 +374,9 @@ class TriggerRecorder(Recorder):
 
     def uncommitted_tables(self) -> list[str]:
         return [table for (table,) in self._query_writer(UNCOMMITTED_TABLES_SQL, self._cluster.login.user)]
+
+    def list_durability_risks(self, tables: list[str]) -> list[str]:
+        return [risk for (risk,) in self._query_writer(DURABILITY_RISKS_SQL, list(map(str.lower, tables)))]
 
     def start_refusal_counter(self) -> RefusalCounter:
         return _LoggedRefusalCounter(self._local_cluster).count_refusals

@@ -9,11 +9,14 @@ from itertools import islice
 from aurora_lab.testing.drill import duplicates, lost_writes
 from aurora_lab.testing.drill.coverage import Coverage
 from aurora_lab.testing.drill.incidents import IncidentContext
+from aurora_lab.testing.drill.kinds import KindMonitor
 from aurora_lab.testing.drill.outcome import BUCKET_SECONDS, STEADY_SECONDS, Outcome
 from aurora_lab.testing.drill.program import ConfirmedWrite, ProgramUnderTest
 from aurora_lab.testing.drill.recorder import Recorder
 from aurora_lab.testing.drill.unfinished_work import UnfinishedWorkDetector
 
+START_UP_SECONDS = 2.0
+"""What a program runs only in this time after its start may be its setup."""
 MIN_ACTIVE_TRANSACTIONS = 3
 """A session counts as active if it committed this many transactions just before an incident."""
 
@@ -29,6 +32,9 @@ class WriteAnalyzer:
         self._lost_write_detector = lost_writes.LostWriteDetector(recorder)
         self.unfinished_work = UnfinishedWorkDetector(recorder)
         self.coverage = Coverage()
+        self.kinds = KindMonitor(recorder)
+        self.last_positions: list[str] = []
+        """The positions that the latest fault has struck."""
         self._learned_start_count = 0
         self._calm_since = 0.0
         """When the program had recovered from the last fault."""
@@ -39,14 +45,19 @@ class WriteAnalyzer:
         self.unfinished_work.begin_incident()
         self.coverage.struck.clear()
 
-    def learn_transactions(self, baseline_start: float, write_interval: float) -> None:
+    def learn_transactions(self, calm_start: float, write_interval: float) -> None:
         """Learn the kinds of transaction that the program has run since its start or its last recovery."""
         is_start_up = self._learned_start_count != self._program.start_count
         self._learned_start_count = self._program.start_count
-        since = baseline_start + STEADY_SECONDS / 2 if is_start_up else self._calm_since
+        since = calm_start + STEADY_SECONDS / 2 if is_start_up else min(calm_start, self._calm_since)
         lookback = duplicates.MAX_TRANSACTION_SECONDS + write_interval
         rows = self._recorder.row_changes(since - lookback, last=True)
-        self.coverage.learn(rows, since, time.time(), is_start_up=is_start_up)
+        now = time.time()
+        self.kinds.learn(rows, since, now, is_start_up=is_start_up)
+        if is_start_up and now > (started_up := since + START_UP_SECONDS):
+            self.coverage.learn(rows, started_up, now, is_start_up=False)
+            now = started_up
+        self.coverage.learn(rows, since, now, is_start_up=is_start_up)
 
     def analyze(
         self,
@@ -83,6 +94,9 @@ class WriteAnalyzer:
         outcome.unanswered = len(context.unacknowledged)
         outcome.lost, outcome.unchecked = self._lost_write_detector.find_lost_rows(confirmed_writes)
         outcome.lost += context.lost_rows
+        outcome.durability_risks = recorder.list_durability_risks(
+            sorted({write.table for write in confirmed_writes})
+        )
         outcome.note = context.note
         if outcome.silent or not outcome.wrote_again:
             outcome.uncommitted = recorder.uncommitted_tables()
@@ -101,7 +115,8 @@ class WriteAnalyzer:
         )
         outcome.stuck = self.unfinished_work.find_stuck_rows(before, after, context.unacknowledged)
         unacknowledged = [row for row in (*before, *after) if row.transaction in context.unacknowledged]
-        self.coverage.record(context.target, context.interrupted, unacknowledged)
+        hits = self.coverage.record(context.target, context.interrupted, unacknowledged)
+        self.last_positions = self.coverage.describe(hits)
 
     def _find_repeated_work(
         self,

@@ -11,7 +11,17 @@ from dataclasses import dataclass, replace
 from types import SimpleNamespace
 
 from aurora_lab.testing.cluster import POSTGRESQL
-from aurora_lab.testing.drill import incidents, lost_writes, reads, run, sockets, write_analysis
+from aurora_lab.testing.drill import (
+    incidents,
+    invariants,
+    kinds,
+    lost_writes,
+    plan,
+    reads,
+    run,
+    sockets,
+    write_analysis,
+)
 from aurora_lab.testing.drill.program import ConfirmedWrite
 from aurora_lab.testing.drill.recorder import RowChange
 from aurora_lab.testing.write_probe import DrillProbe
@@ -38,6 +48,8 @@ class Worker:
     table: str = "orders"
     interval: float = TICK
     only_reads: bool = False
+    statement: str = ""
+    """Tells apart the kinds of transaction that write to one table."""
     lifetime: float = math.inf
     """The seconds after the program's start at which it stops by itself."""
     session: int = 0
@@ -51,6 +63,7 @@ class World(FakeClock):
 
     engine = POSTGRESQL
     port = 5432
+    fixed_roles = nullcontext
     epoch = 0.0
 
     def __init__(self, patch, workers):
@@ -68,7 +81,7 @@ class World(FakeClock):
         self.other_client = None
         self.injections = []
         self.ids = itertools.count(1)
-        super().__init__(patch, run, reads, lost_writes, incidents, write_analysis)
+        super().__init__(patch, run, reads, lost_writes, incidents, write_analysis, kinds, invariants, plan)
         patch_imports(patch, run, create_recorder=lambda cluster: cluster.recorder)
         patch_imports(patch, run, can_drop_packets=lambda: True)
         patch_everywhere(patch, sockets, clients_with_pending_requests=self.pending_requests.intersection)
@@ -93,7 +106,9 @@ class World(FakeClock):
         row = {"id": key, "number": worker.retry or key}
         worker.retry = None
         self.recorder.rows.append(
-            RowChange(str(key), worker.session, self.now, worker.table, "INSERT", {}, row)
+            RowChange(
+                str(key), worker.session, self.now, worker.table, "INSERT", {}, row, digest=worker.statement
+            )
         )
         self.probe.last_program_write = self.now
         return str(key)
@@ -139,6 +154,9 @@ class World(FakeClock):
         instance = {"id": "writer", "role": "writer", "status": "available", "server": "running"}
         reader = {**instance, "id": "reader", "role": "reader", "server_port": 7000}
         return {"instances": [reader, {**instance, "server_port": self.writer_port}]}
+
+    def has_used_other_endpoint(self):
+        return any(worker.only_reads for worker in self.program.workers)
 
     def writer_and_readers(self):
         return "writer", ["reader"]
@@ -286,6 +304,9 @@ class Recorder:
 
     def uncommitted_tables(self):
         return self.uncommitted
+
+    def list_durability_risks(self, _tables):
+        return []
 
     def start_refusal_counter(self):
         writes = self.refused_writes

@@ -63,7 +63,7 @@ def note(code):
 def header(at, session):
     return [
         f"#261201 10:00:00 server id 1\tGTID\tlast_committed=0\timmediate_commit_timestamp={round(at * 1e6)}",
-        f"#261201 10:00:00 server id 1\tQuery\tthread_id={session}\texec_time=0",
+        f"#261201 10:00:00 server id 1  end_log_pos 200 CRC32 0x1\tQuery\tthread_id={session}\texec_time=0",
     ]
 
 
@@ -170,6 +170,20 @@ def test_only_complete_transactions_and_table_changes_are_parsed():
         ),
         Transaction(2, 0, []),
     ]
+
+
+@pytest.mark.parametrize(
+    ("statement", "table"),
+    [("TRUNCATE staging", ("app", "staging")), ("/* job */ truncate table `crm`.`Notes`;", ("crm", "Notes"))],
+)
+def test_truncate_is_a_transaction_with_one_write(statement, table):
+    (transaction,) = parse_transactions([*header(2, 8), "use `app`/*!*/;", statement])
+    (event,) = transaction.events
+    assert (transaction.end_position, event.operation, (event.schema, event.table)) == (
+        200,
+        "TRUNCATE",
+        table,
+    )
 
 
 def test_row_changes_have_named_values_and_qualify_other_schemas(cluster, recorder):

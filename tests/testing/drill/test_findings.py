@@ -136,7 +136,7 @@ def test_writes_that_move_to_another_schema_get_no_clean_pass(after, silent, mis
         ({"unchecked": ["a", "b"]}, "lost rows", "a, b"),
         ({"invariant_count": 2, "invariants_held": 1}, "invariants", "earlier incident"),
         ({"undecided": ["It never confirmed a.", "b"]}, "duplicates", "never confirmed a"),
-        ({"is_retry_untested": True}, "duplicates", "none to retry"),
+        ({"is_retry_untested": True}, "duplicates", "nothing to repeat"),
         ({"stuck": ["jobs 1", "jobs 2"]}, "unfinished work", "jobs 1"),
         ({"untested_steps": ["UPDATE a", "UPDATE b"]}, "unfinished work", "UPDATE a"),
         ({"has_cached_address": True}, "DNS caching", "without resolving"),

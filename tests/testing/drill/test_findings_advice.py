@@ -61,6 +61,20 @@ def test_advice_for_exit_depends_on_exit_message(lines: list[str], advice: str) 
     assert advice in report_text(wrote_again=False, exit_code=1, last_line=find_exit_message(lines))
 
 
+@pytest.mark.parametrize(
+    "line",
+    [
+        "error PoolTimeout: couldn't get a connection after 1.00 sec",
+        "sqlalchemy.exc.TimeoutError: QueuePool limit of size 5 overflow 10 reached",
+        "SQLTransientConnectionException: HikariPool-1 - Connection is not available, request timed out",
+        "Error: timeout exceeded when trying to connect",
+    ],
+)
+def test_empty_pool_gets_advice_to_return_its_connections(line: str) -> None:
+    text = report_text(wrote_again=False, errors_continue=True, last_line=last_new_error([line], []))
+    assert ("Return every connection" in text, CLOSE_ADVICE in text) == (True, False)
+
+
 def test_hang_is_blamed_on_a_duplicate_key_only_if_the_program_keeps_printing_that_error() -> None:
     assert "duplicate key" not in report_text(wrote_again=False, gap=25.0, unanswered=1)
     error = last_new_error(['duplicate key value violates unique constraint "orders_pkey"'], [])

@@ -24,9 +24,13 @@ class Recorder:
     """Adds what it does to the region's changes."""
 
     finds_transaction = True
+    refused_writes = 0
 
     def __init__(self, changes):
         self._changes = changes
+
+    def start_refusal_counter(self):
+        return lambda: (self.refused_writes, 0)
 
     def terminate_sessions(self):
         self._changes.append(("terminate", {}))
@@ -87,8 +91,7 @@ def steps(scripted):
 )
 def test_credential_incident_is_skipped_for_other_sign_in(scripted, context, name, login, advice):
     context.cluster.login = login
-    with pytest.raises(UnsupportedIncidentError, match=advice):
-        inject(name, context)
+    assert advice in INCIDENTS[name].explain_skip(context.cluster)
     assert scripted.changes == []
 
 
@@ -174,11 +177,18 @@ def test_dns_stays_stale_until_old_writer_is_back_as_a_reader(scripted, context)
     assert (healthy["undo"], "shop-2" in context.cluster.writer_and_readers()[1]) == (True, True)
 
 
+@pytest.mark.parametrize(("is_repeat", "refused", "seconds"), [(False, 1, 3), (True, 0, 3), (True, 1, 1)])
+def test_repeat_of_stale_dns_ends_soon_after_a_refused_write(context, clock, is_repeat, refused, seconds):
+    context.is_repeat = is_repeat
+    context.recorder.refused_writes = refused
+    inject("old-names", context)
+    assert clock.now == 20 + seconds
+
+
 @pytest.mark.parametrize("name", ["failover", "old-names", "reader", "lag"])
 def test_incident_that_needs_a_reader_is_skipped_without_one(scripted, context, name):
     scripted.lab.clusters = [cluster_status("shop", instance_status("shop-1", "writer"))]
-    with pytest.raises(UnsupportedIncidentError, match="has no reader"):
-        inject(name, context)
+    assert "has no reader" in INCIDENTS[name].explain_skip(context.cluster)
 
 
 def test_upgrade_reaches_the_newest_minor_version_and_is_skipped_without_one(scripted, context, clock):
@@ -193,8 +203,7 @@ def test_upgrade_reaches_the_newest_minor_version_and_is_skipped_without_one(scr
     inject("upgrade", context)
     assert cluster["EngineVersion"] == "17.10"
     del targets[:2]
-    with pytest.raises(UnsupportedIncidentError, match="no newer minor version"):
-        inject("upgrade", context)
+    assert "no newer minor version" in INCIDENTS["upgrade"].explain_skip(context.cluster)
 
 
 def test_switchover_waits_for_green_and_afterwards_deletes_only_blue(scripted, context, clock):

@@ -115,19 +115,19 @@ def test_json_report_passes_only_if_every_incident_does() -> None:
     [
         (
             {"downtime": 1.0, "gap": 2.0, "transactions": [1, 0]},
-            "✓ cut 1.0 s 2.0 s not checked none found █·",
+            "? cut 1.0 s 2.0 s not checked none found █·",
         ),
         ({"confirmed": 5, "unanswered": 1, "strikes": 2}, "✓ cut 2 of 2 0.0 s 0.0 s 0 none found"),
         (
             {"confirmed": 5, "unchecked": ["orders"], "undecided": ["why"]},
-            "✓ cut 0.0 s 0.0 s not checked not checked",
+            "? cut 0.0 s 0.0 s not checked not checked",
         ),
         (
             {"lost": ["jobs 1"], "unchecked": ["orders"], "duplicate_count": 2, "undecided": ["why"]},
             "✗ cut 0.0 s 0.0 s 1 2",
         ),
         ({"wrote_again": False}, "✗ cut 0.0 s ongoing not checked none found"),
-        ({"confirmed": 5, "is_retry_untested": True}, "✓ cut 0.0 s 0.0 s 0 not checked"),
+        ({"confirmed": 5, "is_retry_untested": True}, "? cut 0.0 s 0.0 s 0 not checked"),
         ({"confirmed": 5, "undecided": ["why"], "invariants_held": 1}, "✓ cut 0.0 s 0.0 s 0 none found"),
         ({"skipped": "no reader"}, "- cut skipped"),
         ({"skipped": "oh", "went_wrong": True}, "- cut not completed"),
@@ -241,7 +241,8 @@ def test_json_and_junit_have_the_fields_that_programs_read() -> None:
 
 
 @pytest.mark.parametrize(
-    ("fields", "mark"), [({}, "✓"), ({"mistakes": ["ended"]}, "✗"), ({"skipped": "why"}, "-")]
+    ("fields", "mark"),
+    [({"confirmed": 1}, "✓"), ({}, "?"), ({"mistakes": ["ended"]}, "✗"), ({"skipped": "why"}, "-")],
 )
 def test_summary_starts_with_the_verdict(fields: dict[str, Any], mark: str) -> None:
     console = Console(file=io.StringIO())

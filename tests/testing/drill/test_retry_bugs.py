@@ -296,3 +296,21 @@ def test_idle_program_is_not_credited_with_another_clients_writes(
             )
     (incident,) = json.loads(result.stdout)["incidents"]
     assert "Another client writes" in incident["not_checked"]["recovery"]
+
+
+@pytest.mark.parametrize("engine", ["cluster", "mysql_cluster"])
+@pytest.mark.parametrize(
+    ("parts", "incident", "mistakes", "evidence"),
+    [
+        ("relay dies", "crash", {"stopped in part"}, "stopped running `UPDATE orders (quantity)`"),
+        ("relay", "reader", set(), "wasn't repeated"),
+        ("relay", "crash", set(), "`UPDATE orders (quantity)`"),
+        ("staged", "cut", set(), "TRUNCATE staging"),
+    ],
+)
+def test_each_kind_of_transaction_is_judged(
+    *, request, tmp_path, engine, parts, incident, mistakes, evidence
+):
+    options = f"--only {incident} --strikes 3"
+    result = drill(request.getfixturevalue(engine), tmp_path, options, PARTS, "confirms", *parts.split())
+    assert (result.mistakes, evidence in repr(result)) == (mistakes, True), result

@@ -22,7 +22,6 @@ from aurora_lab.testing.drill.incidents import (
     FaultInjector,
     Incident,
     IncidentContext,
-    UnsupportedIncidentError,
 )
 from aurora_lab.testing.drill.outcome import Limits, Outcome
 from aurora_lab.testing.drill.repeats import MAX_EXTRA_INJECTIONS, needs_another_injection
@@ -381,24 +380,12 @@ def test_injections_repeat_while_number_of_writing_sessions_drops(
     assert len(outcomes) == expected
 
 
-@pytest.mark.parametrize("name", ["failover", "old-names", "reader", "lag"])
-def test_incident_that_needs_reader_is_skipped_without_one(name: str) -> None:
-    cluster = Mock(**{"writer_and_readers.return_value": ("shop-1", [])})
-    incident = next(each for each in INCIDENTS if each.name == name)
-    with (
-        pytest.raises(UnsupportedIncidentError, match="has no reader"),
-        incident.inject(IncidentContext(cluster, Mock(), random.Random(0))),
-    ):
-        pass
-    cluster.rds.failover_db_cluster.assert_not_called()
-
-
 @pytest.mark.slow
 def test_each_result_reaches_a_pipe_before_the_next_incident_ends() -> None:
     arguments = [*DRILL, "--only=cut", "--only=reader", "--strikes=1", "--", sys.executable, "-c", RECONNECTS]
     with subprocess.Popen(arguments, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
-        lines = [line for line in process.stdout if " of 2" in line and "first write" not in line]
-    assert [line[0] for line in lines] == ["1", "✓", "2", "✓"]
+        lines = [line for line in process.stdout if " of 2" in line]
+    assert [line[0] for line in lines] == ["f", "✓", "f", "✓"]
 
 
 @pytest.mark.parametrize(
@@ -425,7 +412,7 @@ def test_earlier_junit_report_does_not_outlast_a_drill_that_never_begins(tmp_pat
 def test_report_ends_with_the_verdict_and_a_command_that_repeats_the_drill(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    names = ("temporary_cluster", "build_program_environment", "resolvable_endpoints", "ProgramUnderTest")
+    names = ("temporary_cluster", "build_program_environment", "resolvable_endpoints", "ProgramUnderTest", "limit_resources")
     patch_imports(monkeypatch, command, **dict.fromkeys(names, MagicMock()))
     drill = Mock(run=lambda _incidents, on_outcome: on_outcome(Outcome("cut", "…", confirmed=1)))
     patch_imports(monkeypatch, command, Drill=Mock(return_value=drill))

@@ -2,6 +2,7 @@
 
 import math
 from dataclasses import replace
+from io import StringIO
 
 import pytest
 
@@ -15,6 +16,7 @@ from aurora_lab.testing.drill.incidents import (
     Incident,
     UnsupportedIncidentError,
 )
+from aurora_lab.testing.drill.invariants import InvariantChecker
 from aurora_lab.testing.drill.outcome import DrillError, Limits, Outcome
 from aurora_lab.testing.drill.repeats import merge_outcomes
 from aurora_lab.testing.drill.run import Drill
@@ -598,3 +600,121 @@ def test_outage_is_measured_until_the_programs_exit_if_the_probe_never_recovers(
     world.wait_until_healthy = lambda: None
     outcome = drill(world, world.incident(seconds=10 * READY_TIMEOUT_SECONDS))
     assert (outcome.exit_code, outcome.downtime) == (3, seconds(0))
+
+
+def relay(on_error=reconnect, **fields):
+    """A second kind of transaction on the table that the first worker keeps writing."""
+    return Worker(on_error, statement="relay", **fields)
+
+
+@pytest.mark.parametrize(
+    ("worker", "stopped", "fault"),
+    [
+        (relay(), False, 0),
+        (relay(pause(3)), False, 0),
+        (relay(interval=1), False, 0),
+        (relay(lifetime=2), False, 0),
+        (relay(exit_thread), True, 1),
+        (relay(exit_thread, interval=1), True, 0),
+    ],
+    ids=["reconnects", "pauses", "is slow", "is setup", "dies", "is slow and dies"],
+)
+def test_each_regular_kind_of_transaction_has_to_come_back(simulate, worker, stopped, fault):
+    world = simulate(Worker(), worker)
+    outcome = drill(world, check_kinds=True)
+    assert (outcome.mistakes, outcome.stopped_kinds) == (
+        ["stopped in part"] * stopped,
+        ["`INSERT orders`"] * stopped,
+    )
+    assert (outcome.failed_fault, explain_unchecked(outcome), world.program.start_count) == (
+        fault,
+        {},
+        1 + stopped,
+    )
+
+
+def test_kind_that_also_stops_without_a_fault_is_not_checked(simulate):
+    outcome = drill(simulate(Worker(), relay(lifetime=5.5)), check_kinds=True)
+    assert (outcome.mistakes, list(explain_unchecked(outcome))) == ([], ["kinds of transaction"])
+
+
+def test_failure_names_the_position_of_its_own_fault(simulate):
+    def lose_row_at_third_fault(worker, world):
+        if len(world.injections) == 3:
+            confirm_anyway(worker, world)
+        reconnect(worker, world)
+
+    world = simulate(Worker(lose_row_at_third_fault))
+    text = summarize(drill(world, cut(world), repeats=5))
+    assert "after fault 3, which struck:\n- `INSERT orders`: before COMMIT" in text
+    assert "after COMMIT" not in text
+
+
+@pytest.mark.parametrize(("reads", "strikes"), [(False, 1), (True, 3)])
+def test_fault_on_readers_is_repeated_only_for_a_program_that_uses_one(simulate, reads, strikes):
+    world = simulate(Worker(), Worker(table="prices", only_reads=reads))
+    outcome = drill(world, world.incident(affects_only_readers=True), repeats=3)
+    assert (outcome.strikes, "wasn't repeated" in summarize(outcome)) == (strikes, not reads)
+
+
+def test_progress_counts_only_the_faults_that_will_run(simulate):
+    world = simulate()
+    faults = []
+    incidents = [
+        world.incident(),
+        cut(world),
+        world.incident("token", explain_skip=lambda _cluster: "no token"),
+    ]
+    drill(world, *incidents, repeats=2, on_fault=faults.append)
+    assert [(fault.number, fault.total) for fault in faults] == [(number, 6) for number in range(1, 7)]
+    assert [bool(fault.position) for fault in faults] == [fault.incident == "cut" for fault in faults]
+    assert faults[0].seconds_left is None
+    assert faults[1].seconds_left > faults[-1].seconds_left > 1
+
+
+def test_exceeded_limit_ends_the_drill_without_blaming_the_program(simulate):
+    def check_resources():
+        if world.injections:
+            raise DrillError("too much")
+
+    world = simulate(Worker(exit_program))
+    reported = []
+    with pytest.raises(DrillError, match="too much"):
+        Drill(world, world.program, LIMITS, 1, check_resources=check_resources).run(
+            [world.incident()], on_outcome=reported.append
+        )
+    assert reported == []
+
+
+def drill_with_late_retry(simulate, monkeypatch, delay):
+    """Return the outcomes of two incidents, and their injections. The invariant fails `delay` after the first."""
+
+    def evaluate(*_):
+        is_broken = world.injections and world.now > world.injections[0].started_at + delay
+        return "it returned false" if is_broken else ""
+
+    world = simulate()
+    monkeypatch.setattr(InvariantChecker, "_wait_until_true", evaluate)
+    world.connect = lambda worker=None: World.connect(world, worker) if worker else StringIO()
+    reported = []
+    Drill(world, world.program, LIMITS, 1, repeats=5, invariants=["select true"]).run(
+        [world.incident("a"), world.incident("b")],
+        in_order=True,
+        on_outcome=lambda outcome: reported.append(replace(outcome)),
+    )
+    return reported, world.injections
+
+
+def test_checks_of_the_next_incident_cover_the_late_retries(simulate, monkeypatch):
+    reported, injections = drill_with_late_retry(simulate, monkeypatch, math.inf)
+    assert [(outcome.passed, explain_unchecked(outcome)) for outcome in reported] == [(True, {})] * 2
+    assert min(outcome.fault_age_seconds for outcome in reported) >= 10
+    assert injections[5].started_at - injections[4].started_at < 5
+
+
+def test_violation_that_a_late_retry_may_have_caused_leaves_the_earlier_incident_unchecked(
+    simulate, monkeypatch
+):
+    (first, second), _ = drill_with_late_retry(simulate, monkeypatch, 16)
+    assert (first.mistakes, list(explain_unchecked(first))) == ([], ["invariants"])
+    assert "A late retry after a may also be the cause" in summarize(second)

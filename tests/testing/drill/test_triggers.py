@@ -385,6 +385,13 @@ def test_recorder_detects_lost_rows_without_superuser(shared_cluster: ProgramClu
             0,
             id="delete, then insert",
         ),
+        *(
+            pytest.param("id int, cents int", statement, 0, id=statement)
+            for statement in (
+                "INSERT INTO payments VALUES (7, 250); TRUNCATE payments",
+                "TRUNCATE payments; INSERT INTO payments VALUES (7, 250)",
+            )
+        ),
     ],
 )
 def test_retried_statement_is_duplicate_unless_idempotent(
@@ -397,6 +404,21 @@ def test_retried_statement_is_duplicate_unless_idempotent(
             program.execute(f"CREATE TABLE {partition}".encode())
     program.execute("INSERT INTO payments VALUES (0, 1)")
     assert duplicates_after_retry(statement, cluster, program) == duplicate_count
+
+
+@pytest.mark.parametrize(
+    ("statements", "risks"),
+    [
+        ("INSERT INTO orders VALUES (1)", []),
+        ("INSERT INTO orders VALUES (1); SET LOCAL synchronous_commit = off", ["synchronous_commit = off"]),
+        ("CREATE TABLE log (id int); SET LOCAL synchronous_commit = off; INSERT INTO log VALUES (1)", []),
+        ("ALTER TABLE orders SET UNLOGGED", ["the unlogged table orders"]),
+    ],
+)
+def test_setting_that_endangers_confirmed_rows_is_named(cluster, program, statements, risks):
+    program.execute(CREATE_ORDERS)
+    program.execute(statements)
+    assert TriggerRecorder(cluster).list_durability_risks(["Orders"]) == risks
 
 
 def test_recurring_identical_insert_is_not_counted_as_duplicate(

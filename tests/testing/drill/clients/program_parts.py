@@ -6,6 +6,8 @@ counter, audit      the transaction also raises a counter, or writes an audit ro
 guarded             it does so only if the order is new
 logs                each retry first writes an audit row
 forgets-commit      it never commits on a new connection
+staged              it first writes to a staging table, which it empties with TRUNCATE
+relay, dies         a thread updates new orders, and with `dies` ends at its first error
 confirms            it prints `confirmed` lines
 """
 
@@ -13,6 +15,7 @@ import itertools
 import os
 import random
 import sys
+import threading
 import time
 import uuid
 
@@ -32,6 +35,9 @@ def connect():
 
 
 def store(cursor, key, reference, quantity):
+    if "staged" in PARTS:
+        cursor.execute("INSERT INTO staging VALUES (%s)", [reference])
+        cursor.execute("TRUNCATE staging")
     insert = "INSERT INTO orders VALUES (%s, %s, %s)"
     if "upsert" in PARTS:
         on_conflict = "ON DUPLICATE KEY UPDATE" if IS_MYSQL else "ON CONFLICT (id) DO UPDATE SET"
@@ -46,14 +52,31 @@ def store(cursor, key, reference, quantity):
             cursor.execute("INSERT INTO audit VALUES ('ordered', %s)", [reference])
 
 
+def relay():
+    session = None
+    while True:
+        try:
+            session = session or connect()
+            session.cursor().execute("UPDATE orders SET quantity = 1 WHERE quantity > 1")
+            session.commit()
+        except driver.Error:
+            if "dies" in PARTS:
+                return
+            session = None
+        time.sleep(0.1)
+
+
 connection = first_connection = connect()
 setup = connection.cursor()
 setup.execute("CREATE TABLE IF NOT EXISTS orders (id varchar(36) PRIMARY KEY, reference text, quantity int)")
 setup.execute("CREATE TABLE IF NOT EXISTS audit (action text, reference text)")
 setup.execute("CREATE TABLE IF NOT EXISTS campaigns (id int PRIMARY KEY, conversions int)")
+setup.execute("CREATE TABLE IF NOT EXISTS staging (reference text)")
 setup.execute("DELETE FROM campaigns")
 setup.execute("INSERT INTO campaigns VALUES (1, 0)")
 connection.commit()
+if "relay" in PARTS:
+    threading.Thread(target=relay, daemon=True).start()
 while True:
     key, reference, quantity = str(uuid.uuid4()), uuid.uuid4().hex, random.randrange(2, 10**6)
     for attempt in itertools.count():

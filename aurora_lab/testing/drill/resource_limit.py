@@ -1,0 +1,57 @@
+"""Ends a drill before its records fill the disk or the memory. A temporary region's files are often in memory, too."""
+
+from __future__ import annotations
+
+import os
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+import psutil
+
+from aurora_lab.testing.drill.outcome import DrillError
+
+MAX_GIGABYTES = 2
+POLL_SECONDS = 1.0
+BLOCK_BYTES = 512
+
+
+@contextmanager
+def limit_resources(folder: Path, kill_program: Callable[[], None]) -> Iterator[Callable[[], None]]:
+    """Kill the program once `folder` and this process have grown too much. The yielded function then raises."""
+    limit = _measure_bytes(folder) + MAX_GIGABYTES * 10**9
+    exceeded = threading.Event()
+    finished = threading.Event()
+
+    def watch() -> None:
+        while not finished.wait(POLL_SECONDS):
+            if _measure_bytes(folder) > limit:
+                exceeded.set()
+                kill_program()
+
+    def check() -> None:
+        if exceeded.is_set():
+            raise DrillError(
+                f"The drill has reached its limit of {MAX_GIGABYTES} GB of disk and memory, because it records every "
+                "row that the program writes. Use smaller batches or pause between them, or run fewer incidents "
+                "with --only."
+            )
+
+    thread = threading.Thread(target=watch, name="aurora-lab-drill-limit", daemon=True)
+    thread.start()
+    try:
+        yield check
+    finally:
+        finished.set()
+        thread.join()
+
+
+def _measure_bytes(folder: Path) -> int:
+    blocks_by_inode = {}  # backups are hard links
+    for parent, _, names in os.walk(folder):
+        for name in names:
+            with suppress(OSError):  # it has just been deleted
+                status = os.lstat(f"{parent}/{name}")
+                blocks_by_inode[status.st_ino] = status.st_blocks
+    return BLOCK_BYTES * sum(blocks_by_inode.values()) + psutil.Process().memory_info().rss
