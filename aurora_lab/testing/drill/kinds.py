@@ -6,7 +6,7 @@ Here, a kind is a set of statements, because a backlog changes how often each ru
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 
 from aurora_lab.common.timeouts import wait_until
@@ -16,6 +16,8 @@ from aurora_lab.testing.drill.transactions import group_rows, list_writes
 MIN_RUNS = 3
 MAX_INTERVAL_SECONDS = 5.0
 """A kind is regular if it has run `MIN_RUNS` times, and on average at least this often."""
+RECENT_RUNS = 6
+"""A kind may get rarer, as one that adds new customers does. Then these last runs give its interval."""
 IDLE_INTERVALS = 5
 """A kind that had been idle for this many of its intervals before a fault has stopped by itself."""
 TIMEOUT_INTERVALS = 20
@@ -32,7 +34,8 @@ class KindMonitor:
 
     def __init__(self, recorder: Recorder) -> None:
         self._recorder = recorder
-        self._runs: Counter[Statements] = Counter()
+        self._runs: defaultdict[Statements, list[float]] = defaultdict(list)
+        """The times of each kind's runs, on a clock that stops during faults."""
         self._observed_seconds = 0.0
         self._last_runs: dict[Statements, Sequence[RowChange]] = {}
         self.expected: Intervals = {}
@@ -47,11 +50,13 @@ class KindMonitor:
         self._observed_seconds += until - since
         for kind, changes in _identify(rows):
             self._last_runs[kind] = changes
-            self._runs[kind] += changes[-1].at > since
+            if changes[-1].at > since:
+                self._runs[kind].append(self._observed_seconds - (until - changes[-1].at))
         for kind, runs in self._runs.items():
-            interval = self._observed_seconds / max(1, runs)
+            recent = runs[-RECENT_RUNS:]
+            interval = max(self._observed_seconds / len(runs), (recent[-1] - recent[0]) / len(recent))
             is_current = until - self._last_runs[kind][-1].at <= IDLE_INTERVALS * interval + POLL_SECONDS
-            if runs >= MIN_RUNS and interval <= MAX_INTERVAL_SECONDS and is_current:
+            if len(runs) >= MIN_RUNS and interval <= MAX_INTERVAL_SECONDS and is_current:
                 self.expected[kind] = interval
 
     def find_missing(

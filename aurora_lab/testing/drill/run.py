@@ -62,7 +62,7 @@ POLL_SECONDS = 0.05
 THROUGHPUT_SAMPLE_SECONDS = 3.0
 """The time over which throughput is measured to detect workers that have exited."""
 MAX_CONTROL_RUN_SECONDS = 30.0
-"""The limit on a run without faults that shows whether a program stops reading by itself."""
+"""The limit on a run without faults that shows whether a part of a program stops by itself."""
 RETRY_SECONDS = 0.5
 """The time after a recovery that is left out of the next baseline, because it has the retries."""
 JITTER_INTERVALS = 4

@@ -412,7 +412,13 @@ def test_earlier_junit_report_does_not_outlast_a_drill_that_never_begins(tmp_pat
 def test_report_ends_with_the_verdict_and_a_command_that_repeats_the_drill(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    names = ("temporary_cluster", "build_program_environment", "resolvable_endpoints", "ProgramUnderTest", "limit_resources")
+    names = (
+        "temporary_cluster",
+        "build_program_environment",
+        "resolvable_endpoints",
+        "ProgramUnderTest",
+        "limit_resources",
+    )
     patch_imports(monkeypatch, command, **dict.fromkeys(names, MagicMock()))
     drill = Mock(run=lambda _incidents, on_outcome: on_outcome(Outcome("cut", "…", confirmed=1)))
     patch_imports(monkeypatch, command, Drill=Mock(return_value=drill))

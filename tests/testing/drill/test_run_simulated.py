@@ -17,7 +17,9 @@ from aurora_lab.testing.drill.incidents import (
     UnsupportedIncidentError,
 )
 from aurora_lab.testing.drill.invariants import InvariantChecker
+from aurora_lab.testing.drill.kinds import KindMonitor
 from aurora_lab.testing.drill.outcome import DrillError, Limits, Outcome
+from aurora_lab.testing.drill.recorder import RowChange
 from aurora_lab.testing.drill.repeats import merge_outcomes
 from aurora_lab.testing.drill.run import Drill
 from support.fakes.drill import CONNECTION_ERROR, TICK, Worker, World, reconnect
@@ -718,3 +720,14 @@ def test_violation_that_a_late_retry_may_have_caused_leaves_the_earlier_incident
     (first, second), _ = drill_with_late_retry(simulate, monkeypatch, 16)
     assert (first.mistakes, list(explain_unchecked(first))) == ([], ["invariants"])
     assert "A late retry after a may also be the cause" in summarize(second)
+
+
+def test_kind_that_has_become_rarer_gets_longer_to_come_back(simulate):
+    def rows(*times):
+        return [RowChange(str(at), 1, at, "customers", "INSERT", {}, {"id": at}) for at in times]
+
+    monitor = KindMonitor(simulate().recorder)
+    monitor.learn(rows(*(number / 100 for number in range(1, 1000))), 0, 10, is_start_up=True)
+    (at_first,) = monitor.expected.values()
+    monitor.learn(rows(12, 15, 18, 21, 24, 27), 10, 28, is_start_up=False)
+    assert (at_first, *monitor.expected.values()) == (pytest.approx(0.01, rel=0.01), 2.5)
