@@ -162,7 +162,7 @@ class UnusableCheckError(CommandError):
     show_default=True,
     help="How many times the program must survive each incident. Incidents that change the cluster run once.",
 )
-@click.option("--lost", type=click.IntRange(0), default=0, help="How many confirmed rows may be missing.")
+@click.option("--lost", type=click.IntRange(0), default=0, help="How many confirmed rows one fault may lose.")
 @click.option(
     "--twice",
     type=click.IntRange(0),

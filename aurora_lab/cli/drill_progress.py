@@ -26,7 +26,7 @@ class DrillProgress:
             expand=True,
             disable=not console.is_terminal,
         )
-        self._task = self._bar.add_task("starting a region", total=None)
+        self._task = self._bar.add_task("starting", total=None)
 
     def show_step(self, text: str) -> None:
         self._bar.update(self._task, description=text)

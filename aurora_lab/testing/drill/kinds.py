@@ -6,10 +6,12 @@ Here, a kind is a set of statements, because a backlog changes how often each ru
 
 from __future__ import annotations
 
+import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 
-from aurora_lab.common.timeouts import wait_until
+from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.common.type_aliases import LineWriter
 from aurora_lab.testing.drill.recorder import Recorder, RowChange
 from aurora_lab.testing.drill.transactions import group_rows, list_writes
 
@@ -32,8 +34,9 @@ Intervals = dict[Statements, float]
 class KindMonitor:
     """Learns how often each kind runs, and waits for the regular ones after a fault."""
 
-    def __init__(self, recorder: Recorder) -> None:
+    def __init__(self, recorder: Recorder, progress: LineWriter) -> None:
         self._recorder = recorder
+        self._progress = progress
         self._runs: defaultdict[Statements, list[float]] = defaultdict(list)
         """The times of each kind's runs, on a clock that stops during faults."""
         self._observed_seconds = 0.0
@@ -64,15 +67,20 @@ class KindMonitor:
     ) -> Intervals:
         """Wait until each of the `kinds` has run after `since`, and return those that don't."""
         missing = dict(kinds)
-
-        def all_have_run() -> bool:
+        # The intervals were measured under the machine's load, so only the delay is stretched by it.
+        timeout = StallTimeout(allowed_delay)
+        deadline = time.time() + allowed_delay + TIMEOUT_INTERVALS * max(kinds.values(), default=0.0)
+        is_overdue = False
+        while missing:
             for kind, _ in _identify(self._recorder.row_changes(since, last=True)):
                 missing.pop(kind, None)
                 self.expected.pop(kind, None)
-            return not missing or not is_running()
-
-        if missing:
-            wait_until(all_have_run, allowed_delay + TIMEOUT_INTERVALS * max(missing.values()), POLL_SECONDS)
+            if not missing or not is_running() or (is_overdue and time.time() > deadline):
+                break
+            if not is_overdue and (is_overdue := timeout.expired()):
+                names = ", ".join(map(self.describe, missing))
+                self._progress(f"waiting up to {max(0.0, deadline - time.time()):.0f} s more for {names}")
+            time.sleep(POLL_SECONDS)
         return missing
 
     def describe(self, kind: Statements) -> str:

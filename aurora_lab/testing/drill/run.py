@@ -155,7 +155,9 @@ class Drill:
         """How long a shared database must go without a write before the program starts."""
         self._invariants = InvariantChecker(cluster, invariants, limits)
         self._recorder = create_recorder(cluster)
-        self._analyzer = WriteAnalyzer(self._recorder, program, keeps_history=bool(history_table))
+        self._analyzer = WriteAnalyzer(
+            self._recorder, program, keeps_history=bool(history_table), progress=progress
+        )
         self._read_monitor = ReadMonitor(cluster, self._recorder) if check_reads else None
         self._recorder.start()
 

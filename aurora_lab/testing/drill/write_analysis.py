@@ -6,6 +6,7 @@ import time
 from collections.abc import Iterable
 from itertools import islice
 
+from aurora_lab.common.type_aliases import LineWriter
 from aurora_lab.testing.drill import duplicates, lost_writes
 from aurora_lab.testing.drill.coverage import Coverage
 from aurora_lab.testing.drill.incidents import IncidentContext
@@ -24,7 +25,14 @@ MIN_ACTIVE_TRANSACTIONS = 3
 class WriteAnalyzer:
     """Runs the detectors on the recorded writes, and keeps what they learn from one incident to the next."""
 
-    def __init__(self, recorder: Recorder, program: ProgramUnderTest, *, keeps_history: bool) -> None:
+    def __init__(
+        self,
+        recorder: Recorder,
+        program: ProgramUnderTest,
+        *,
+        keeps_history: bool,
+        progress: LineWriter = lambda _step: None,
+    ) -> None:
         self._recorder = recorder
         self._program = program
         self._keeps_history = keeps_history
@@ -32,7 +40,7 @@ class WriteAnalyzer:
         self._lost_write_detector = lost_writes.LostWriteDetector(recorder)
         self.unfinished_work = UnfinishedWorkDetector(recorder)
         self.coverage = Coverage()
-        self.kinds = KindMonitor(recorder)
+        self.kinds = KindMonitor(recorder, progress)
         self.last_positions: list[str] = []
         """The positions that the latest fault has struck."""
         self._learned_start_count = 0

@@ -65,8 +65,8 @@ with psycopg.connect(os.environ["DATABASE_URL"]) as session:
     session.execute("create table if not exists orders (number serial primary key, cups int)")
 for _ in range(2):
     threading.Thread(target=exec, args=[{NEVER_RECONNECTS!r}, {{}}]).start()
-{RECONNECTS.replace("values (%s, 2)", "values (-%s, 2)").replace('print("confirmed orders", number)', "pass")}"""
-"""Three threads write to one table, and only one reconnects."""
+{RECONNECTS.replace('values (%s, 2) on conflict do nothing", [number]', '(cups) values (2)"').replace("print(", "(")}"""
+"""Three threads run the same statement, and only one reconnects."""
 IGNORES_25006 = RECONNECTS.replace("orders", "jobs").replace(
     "    except psycopg",
     "    except psycopg.errors.ReadOnlySqlTransaction:\n        pass\n    except psycopg",

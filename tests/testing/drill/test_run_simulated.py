@@ -726,8 +726,17 @@ def test_kind_that_has_become_rarer_gets_longer_to_come_back(simulate):
     def rows(*times):
         return [RowChange(str(at), 1, at, "customers", "INSERT", {}, {"id": at}) for at in times]
 
-    monitor = KindMonitor(simulate().recorder)
+    monitor = KindMonitor(simulate().recorder, print)
     monitor.learn(rows(*(number / 100 for number in range(1, 1000))), 0, 10, is_start_up=True)
     (at_first,) = monitor.expected.values()
     monitor.learn(rows(12, 15, 18, 21, 24, 27), 10, 28, is_start_up=False)
     assert (at_first, *monitor.expected.values()) == (pytest.approx(0.01, rel=0.01), 2.5)
+
+
+def test_long_wait_for_a_kind_is_announced_and_not_stretched_by_load(simulate):
+    world = simulate(Worker(), relay(exit_thread, interval=1))
+    world.load_factor = 5
+    steps = {}
+    drill(world, check_kinds=True, progress=lambda step: steps.update({step: world.now}))
+    (waiting,) = (step for step in steps if step.endswith("more for `INSERT orders`"))
+    assert max(steps.values()) - steps[waiting] < 20
