@@ -116,7 +116,7 @@ SET search_path = pg_catalog SET enable_hashjoin = off SET enable_mergejoin = of
 DECLARE watched record;
 BEGIN
     FOR watched IN
-        SELECT DISTINCT pg_class.oid::regclass AS name, tgenabled, wanted.* FROM unnest(tables) AS known
+        SELECT DISTINCT pg_class.oid::regclass AS name, wanted.* FROM unnest(tables) AS known
         CROSS JOIN (VALUES ('zz_aurora_lab_drill', 'INSERT OR UPDATE OR DELETE', 'ROW'),
                            ('zz_aurora_lab_drill_truncate', 'TRUNCATE', 'STATEMENT')) AS wanted (trigger, events, level)
         JOIN pg_class ON pg_class.oid = known AND relkind = 'r' AND relpersistence <> 't'
@@ -125,7 +125,8 @@ BEGIN
         LEFT JOIN pg_trigger ON tgrelid = pg_class.oid AND tgname = wanted.trigger
         WHERE tgenabled IS DISTINCT FROM 'A'
     LOOP
-        IF watched.tgenabled IS NULL THEN
+        -- The ALTER TABLE of the first trigger may have called this function again, and so have made the second.
+        IF NOT EXISTS (SELECT FROM pg_trigger WHERE tgrelid = watched.name AND tgname = watched.trigger) THEN
             EXECUTE format('CREATE TRIGGER %I AFTER %s ON %s FOR EACH %s '
                            'WHEN (session_user <> ''rdsadmin'') EXECUTE FUNCTION {schema}.lab_drill_note()',
                            watched.trigger, watched.events, watched.name, watched.level);

@@ -132,13 +132,9 @@ WHERE usename = %s AND datname = current_database() AND backend_xid IS NOT NULL 
   AND state <> 'idle in transaction (aborted)' AND wait_event_type IS DISTINCT FROM 'Lock'
   AND xact_start < now() - interval '{OPEN_TRANSACTION_SECONDS} s' ORDER BY 1"""
 DURABILITY_RISKS_SQL = """
-WITH chosen AS (
-    SELECT relation, qualified_name FROM aurora_lab_drill.names, lower(name) AS folded, CAST(%s AS text[]) AS tables
-    WHERE folded = ANY(tables) OR tables = '{}'
-)
-SELECT 'synchronous_commit = off' WHERE EXISTS (SELECT FROM aurora_lab_drill.asynchronous JOIN chosen USING (relation))
-UNION SELECT 'the unlogged table ' || qualified_name FROM chosen JOIN pg_class ON oid = relation
-WHERE relpersistence = 'u' ORDER BY 1"""
+SELECT 'synchronous_commit = off'
+FROM aurora_lab_drill.asynchronous JOIN aurora_lab_drill.names USING (relation), CAST(%s AS text[]) AS tables
+WHERE lower(name) = ANY(tables) OR tables = '{}' LIMIT 1"""
 LOCK_SQL = "SELECT pg_advisory_lock(hashtext(%(writes)s), %(point)s)"
 UNLOCK_SQL = "SELECT pg_advisory_unlock(hashtext(%(writes)s), %(point)s)"
 RELOCK_SQL = f"{UNLOCK_SQL}, {LOCK_SQL.removeprefix('SELECT ')}"
