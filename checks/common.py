@@ -558,6 +558,7 @@ def _read_drill_writes(region: RegionView, first_line: str, table: str) -> list[
             "A run of this drill with your program.",
             "This says nothing about your program. Leave the answer cell's first line as it was, and run the cell.",
         ) from error
+    rows = [row for row in rows if row[1] != "TRUNCATE"]
     if not rows:
         raise Mistake(
             "never-wrote",
