@@ -41,6 +41,16 @@ class ResolutionStrategy:
     private_file: Path | None = None
     """The hosts file, if it is private to the program and is reread at the first lookup after each change."""
 
+    def watch_mount(self) -> Callable[[], bool]:
+        """Return a function that says whether a program that starts now has lost its private hosts file.
+
+        Linux detaches a mount when another process replaces the file under it, as VPN clients do.
+        """
+        if not self.command_prefix:
+            return lambda: False
+        inode = hosts_file.HOSTS_PATH.stat().st_ino
+        return lambda: hosts_file.HOSTS_PATH.stat().st_ino != inode
+
     def watch_lookups(self) -> Callable[[], bool] | None:
         """Return a function that says whether the program has resolved any name since now, or None if that's unknown.
 

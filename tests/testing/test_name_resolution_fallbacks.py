@@ -87,3 +87,11 @@ def test_drivers_settings_are_added_to_the_users(monkeypatch, router, address):
 def test_strategy_whose_prefix_does_not_start_cannot_resolve(tmp_path):
     strategy = ResolutionStrategy("any", (str(tmp_path / "missing"),))
     assert name_resolution.can_resolve(strategy, "localhost", "127.0.0.1", {}) is False
+
+
+def test_mount_is_lost_if_the_hosts_file_is_replaced_but_not_if_it_is_edited(hosts):
+    has_lost_mount = name_resolution.ResolutionStrategy("hosts file", ("mount",)).watch_mount()
+    hosts.write_text("")
+    assert not has_lost_mount()
+    hosts_file.write_hosts(hosts, OWN_ENTRY)
+    assert has_lost_mount()

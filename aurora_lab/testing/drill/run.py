@@ -139,6 +139,7 @@ class Drill:
         """Whether the program is running and has recovered from the last incident."""
         self._started_at = 0.0
         self._first_write_at = 0.0
+        self._has_lost_hosts: Callable[[], bool] = lambda: False
         self._read_tables: set[str] = set()
         self._calm: tuple[float, float] | None = None
         """When the last fault was over, and the program's last write until then. The next baseline can begin there."""
@@ -218,6 +219,7 @@ class Drill:
         timeout = StallTimeout(self._first_write_timeout)
         self._started_at = started_at
         self._calm = None
+        self._has_lost_hosts = self._program.resolution.watch_mount()
         try:
             self._program.start()
         except OSError as error:
@@ -268,6 +270,8 @@ class Drill:
                     self._invariants.verify(outcomes[-1], f"after fault {len(outcomes)} of {incident.name}")
                     self._check_resources()
                     record_mistakes(outcomes[-1], self._limits)
+                    if outcomes[-1].mistakes and self._has_lost_hosts():
+                        raise RegionError("/etc/hosts was replaced, so the endpoints no longer resolved")
                     if outcomes[-1].mistakes:
                         outcomes[-1].failed_fault = len(outcomes)
                         outcomes[-1].failed_positions = self._analyzer.last_positions
@@ -545,7 +549,7 @@ class Drill:
 
         Return the start of the steady period and the longest interval between two writes.
         """
-        if not self._is_program_healthy:
+        if not self._is_program_healthy or self._has_lost_hosts():
             self._program.stop()
             self._start_program(probe)
         baseline_start, previous_write = self._calm or (time.time(), probe.last_program_write)

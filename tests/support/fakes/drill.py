@@ -190,7 +190,9 @@ class Program:
         self.start_count = 0
         self.confirmed_writes = []
         self.lines = []
-        self.resolution = SimpleNamespace(watch_lookups=self._watch_lookups)
+        self.resolution = SimpleNamespace(
+            watch_lookups=self._watch_lookups, watch_mount=lambda: lambda: False
+        )
 
     def start(self):
         self.start_count += 1

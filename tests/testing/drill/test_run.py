@@ -385,7 +385,7 @@ def test_each_result_reaches_a_pipe_before_the_next_incident_ends() -> None:
     arguments = [*DRILL, "--only=cut", "--only=reader", "--strikes=1", "--", sys.executable, "-c", RECONNECTS]
     with subprocess.Popen(arguments, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
         lines = [line for line in process.stdout if " of 2" in line]
-    assert [line[0] for line in lines] == ["f", "✓", "f", "✓"]
+    assert [line.startswith("fault") for line in lines] == [True, False, True, False]
 
 
 @pytest.mark.parametrize(

@@ -740,3 +740,10 @@ def test_long_wait_for_a_kind_is_announced_and_not_stretched_by_load(simulate):
     drill(world, check_kinds=True, progress=lambda step: steps.update({step: world.now}))
     (waiting,) = (step for step in steps if step.endswith("more for `INSERT orders`"))
     assert max(steps.values()) - steps[waiting] < 20
+
+
+def test_program_is_not_blamed_if_the_hosts_file_is_replaced_under_it(simulate):
+    world = simulate(Worker(keep_connection))
+    world.program.resolution.watch_mount = lambda: lambda: bool(world.injections)
+    outcome = drill(world)
+    assert (outcome.mistakes, outcome.went_wrong, "/etc/hosts" in outcome.skipped) == ([], True, True)

@@ -59,8 +59,8 @@ def relay():
             session = session or connect()
             session.cursor().execute("UPDATE orders SET quantity = 1 WHERE quantity > 1")
             session.commit()
-        except driver.Error:
-            if "dies" in PARTS:
+        except driver.Error as error:
+            if "dies" in PARTS and "Deadlock" not in str(error):
                 return
             session = None
         time.sleep(0.1)
