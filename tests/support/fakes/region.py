@@ -24,10 +24,11 @@ from aurora_lab.common.home import DEFAULT_REGION, Home
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.engines.versions import InstalledVersion
 from aurora_lab.emulator.controlplane.rds_api.provider import RdsProvider
-from aurora_lab.emulator.controlplane.rds_instances import controller, snapshots
+from aurora_lab.emulator.controlplane.rds_instances import snapshots
 from aurora_lab.emulator.controlplane.region import Region
 from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, active_server_id
 from aurora_lab.emulator.controlplane.state.component import Reconciler
+from aurora_lab.emulator.dataplane import rds_backup
 from aurora_lab.emulator.endpoints.certificates import copy_shared_ca, create_shared_ca
 from support.api.operations import ValidatingClient
 from support.fakes.planes import FakeBackup, FakePlane, FakeRdsPlane, take_fake_base_backup, track_transaction
@@ -239,7 +240,7 @@ def start_fake_region(
     region = FakeRegion(home, {} if planes is None else planes, 300.0)
     with (
         patch.object(snapshots, "take_base_backup", take_fake_base_backup),
-        patch.object(controller, "RdsWalArchiver", FakeBackup),
+        patch.object(rds_backup, "RdsWalArchiver", FakeBackup),
     ):
         if idle:
             region.stop_reconciling()
