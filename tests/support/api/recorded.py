@@ -207,7 +207,9 @@ class Replay:
 
     def _is_settled(self) -> bool:
         rds = self.client("rds")
-        statuses = (jmespath.search(path, getattr(rds, name)()) for name, path in STATUSES.items())
+        # A snapshot may begin and end between two of these calls, and leave its database backing up.
+        calls = [*STATUSES, "describe_db_clusters", "describe_db_instances"]
+        statuses = (jmespath.search(STATUSES[name], getattr(rds, name)()) for name in calls)
         return all(set(found) <= {"available", "stopped"} for found in statuses)
 
     def _value(self, name: str) -> str:
