@@ -10,6 +10,7 @@ import pytest
 
 from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, Home, RegionInfo
 from aurora_lab.emulator.client import launchers, moved_environment
+from aurora_lab.emulator.runtime.binaries import client_bin_folder
 from aurora_lab.emulator.runtime.mysql import binaries
 from support.fakes.script import patch_everywhere, patch_imports
 
@@ -59,7 +60,7 @@ def test_mysql_gets_launchers_only_once_it_is_installed(home, monkeypatch, has_m
     }
     files = list(home.programs_folder.iterdir())
     assert {file.name: shlex.split(file.read_text().splitlines()[-1]) for file in files} == {
-        "psql": ["exec", str(launchers.client_bin_folder() / "psql"), "$@"],
+        "psql": ["exec", str(client_bin_folder() / "psql"), "$@"],
         "tofu": terraform,
         "terraform": terraform,
         **(mysql if has_mysql else {}),
