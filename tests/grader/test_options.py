@@ -8,6 +8,7 @@ from unittest.mock import MagicMock, Mock
 
 import pytest
 
+import aurora_lab.grader.proof  # noqa: F401 - pytester would import it, and then drop it from sys.modules
 from aurora_lab.course.places import find_places
 from aurora_lab.grader import notebook as notebook_module
 from aurora_lab.grader.forked import SharedResources
