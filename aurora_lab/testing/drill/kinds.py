@@ -55,10 +55,12 @@ class KindMonitor:
             self._last_runs[kind] = changes
             if changes[-1].at > since:
                 self._runs[kind].append(self._observed_seconds - (until - changes[-1].at))
+        # On a busy machine, the rows are old by the time that they have been read.
+        newest = rows[-1].at if rows else until
         for kind, runs in self._runs.items():
             recent = runs[-RECENT_RUNS:]
             interval = max(self._observed_seconds / len(runs), (recent[-1] - recent[0]) / len(recent))
-            is_current = until - self._last_runs[kind][-1].at <= IDLE_INTERVALS * interval + POLL_SECONDS
+            is_current = newest - self._last_runs[kind][-1].at <= IDLE_INTERVALS * interval + POLL_SECONDS
             if len(runs) >= MIN_RUNS and interval <= MAX_INTERVAL_SECONDS and is_current:
                 self.expected[kind] = interval
 

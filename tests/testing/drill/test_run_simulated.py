@@ -747,3 +747,10 @@ def test_program_is_not_blamed_if_the_hosts_file_is_replaced_under_it(simulate):
     world.program.resolution.watch_mount = lambda: lambda: bool(world.injections)
     outcome = drill(world)
     assert (outcome.mistakes, outcome.went_wrong, "/etc/hosts" in outcome.skipped) == ([], True, True)
+
+
+def test_kind_is_expected_although_reading_its_rows_took_long(simulate):
+    rows = [RowChange(str(at), 1, at / 10, "outbox", "INSERT", {}, {"id": at}) for at in range(1, 50)]
+    monitor = KindMonitor(simulate().recorder, print)
+    monitor.learn(rows, 0, 8, is_start_up=True)
+    assert list(monitor.expected) == [{"INSERT outbox"}]
