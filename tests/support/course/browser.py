@@ -22,11 +22,7 @@ from support.live.region import make_short_temp_folder
 
 TIMEOUT_SECONDS = 90
 RELOAD_IF_A_SCRIPT_IS_DROPPED = """
-addEventListener("error", ({ target }) => target instanceof HTMLScriptElement && location.reload(), true);
-// A module that import() fails to fetch causes no such event.
-new PerformanceObserver((list) => {
-  if (list.getEntries().some(({ name, responseStatus }) => name.endsWith(".js") && !responseStatus)) location.reload();
-}).observe({ type: "resource" });
+addEventListener("error", ({ target }) => target instanceof HTMLScriptElement && location.reload(), true)
 """
 """Chromium drops requests when a network interface is added or removed, which containers do."""
 LOOPBACK_ONLY = "MAP * ~NOTFOUND, EXCLUDE 127.*, EXCLUDE localhost, EXCLUDE *.localhost"
