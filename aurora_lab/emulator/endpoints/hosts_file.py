@@ -93,5 +93,6 @@ def _copy_owner_and_mode(new: Path, old: Path) -> None:
         new.chmod(DEFAULT_MODE)
         return
     shutil.copystat(old, new)
+    new.touch()  # resolvers that cache the file reload it when its modification time changes
     owner = old.stat()
     os.chown(new, owner.st_uid, owner.st_gid)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import os
 from pathlib import Path
 
 import pytest
@@ -55,10 +56,12 @@ def test_write_preserves_raw_bytes_file_mode_and_symlink(tmp_path: Path) -> None
     real, link = tmp_path / "real", tmp_path / "hosts"
     real.write_bytes(b"127.0.0.1 localhost\r\n\xff\xfe latin\n")
     real.chmod(0o640)
+    os.utime(real, (0, 0))
     link.symlink_to(real)
     write_hosts(link, replace_lab_block(read_hosts(link), LAB_ENTRIES))
     assert real.read_bytes().startswith(b"127.0.0.1 localhost\r\n\xff\xfe latin\n# aurora-lab begin\n")
     assert real.stat().st_mode & 0o777 == 0o640
+    assert real.stat().st_mtime > 0
     assert link.is_symlink()
     assert sorted(path.name for path in tmp_path.iterdir()) == ["hosts", "real"]
 
