@@ -33,9 +33,9 @@ def limit_resources(folder: Path, kill_program: Callable[[], None]) -> Iterator[
     def check() -> None:
         if exceeded.is_set():
             raise DrillError(
-                f"The drill has reached its limit of {MAX_GIGABYTES} GB of disk and memory, because it records every "
-                "row that the program writes. Use smaller batches or pause between them, or run fewer incidents "
-                "with --only."
+                f"The drill and its region have grown past the limit of {MAX_GIGABYTES} GB of disk and memory. The "
+                "drill records every row that the program writes, so use smaller batches or pause between them, or "
+                "run fewer incidents with --only. With --cluster, the growth of other clusters counts, too."
             )
 
     thread = threading.Thread(target=watch, name="aurora-lab-drill-limit", daemon=True)
