@@ -22,6 +22,7 @@ def clone(tmp_path_factory):
     return copy_with_secrets(tmp_path_factory.mktemp("clone"))
 
 
+@pytest.mark.extended
 @pytest.mark.skipif(shutil.which("uv") is None, reason="uv is not installed")
 def test_wheel_and_sdist_have_no_secret(clone, tmp_path):
     for kind in ("--wheel", "--sdist"):
