@@ -293,7 +293,11 @@ def test_auto_keeps_a_home_embedded_once_containers_become_available(monkeypatch
 
 
 @pytest.mark.containers
-def test_home_with_two_networks_of_its_name_starts_a_container_and_leaves_none(tmp_path):
+def test_home_with_two_networks_of_its_name_starts_a_container_and_leaves_none(
+    container_skip_reason, tmp_path
+):
+    if container_skip_reason:
+        pytest.skip(f"containers cannot run here: {container_skip_reason}")
     with closing(container_engine.connect()) as client:
         runtime, _ = select_runtime("containers", tmp_path)
         labels = {"aurora-lab.home": str(tmp_path)}
