@@ -89,9 +89,11 @@ def test_failing_cell_before_correct_answer_costs_no_points(tmp_path: Path) -> N
 
 @pytest.mark.parametrize("runtime", ["embedded", pytest.param("containers", marks=pytest.mark.containers)])
 def test_failed_exercise_falls_back_to_solution_that_learner_cannot_read(
-    tmp_path: Path, runtime: str
+    tmp_path: Path, runtime: str, request: pytest.FixtureRequest
 ) -> None:
     """05.2 needs the cluster of 05.1, so the grader runs the solution of 05.1 first."""
+    if runtime == "containers" and (reason := request.getfixturevalue("container_skip_reason")):
+        pytest.skip(f"containers cannot run here: {reason}")
     notebook = write_submission(tmp_path / "ann", "05", ["05.1", "05.2"], type_answer)
     document = notebooks.read(notebook)
     type_answer(
