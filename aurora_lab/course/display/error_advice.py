@@ -75,7 +75,7 @@ def describe_error(
     if error is None:
         return _find_unreported_cause(source)
     if type(error).__name__ == "CellNotRunError":
-        return "The lab didn't run it this time, and the card right below your answer says why."
+        return "The lab didn't run it this time, and the card right below that cell says why."
     if isinstance(error, KeyboardInterrupt):
         return INTERRUPTED
     if isinstance(error, CalledProcessError) and is_script_error(error):
