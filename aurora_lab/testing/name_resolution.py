@@ -29,6 +29,7 @@ from aurora_lab.emulator.runtime import ownership
 PRIVATE_HOSTS_SCRIPT = Path(__file__).with_name("private_hosts.py")
 SHIMS_FOLDER = Path(__file__).with_name("shims")
 PROBE_TIMEOUT_SECONDS = 20.0
+CONTAINER_MARKERS = (Path("/.dockerenv"), Path("/run/.containerenv"))
 
 
 @dataclass(frozen=True)
@@ -137,9 +138,10 @@ def can_resolve(strategy: ResolutionStrategy, name: str, address: str, environme
 
 
 def _can_edit_container_hosts() -> bool:
-    """Return whether this process runs in a container and may write to /etc/hosts."""
-    markers = (Path("/.dockerenv"), Path("/run/.containerenv"))
-    return any(marker.exists() for marker in markers) and os.access(hosts_file.HOSTS_PATH, os.W_OK)
+    """Return whether /etc/hosts is a container's own, and this process may write to it."""
+    file = hosts_file.HOSTS_PATH
+    # A virtual machine that was made from a container's image keeps the marker, but no engine mounts its hosts file.
+    return any(map(Path.exists, CONTAINER_MARKERS)) and os.path.ismount(file) and os.access(file, os.W_OK)
 
 
 @contextmanager

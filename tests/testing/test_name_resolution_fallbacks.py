@@ -64,6 +64,20 @@ def test_shared_file_is_restored_after_an_error(hosts, monkeypatch):
     assert hosts.read_text() == OWN_ENTRY
 
 
+@pytest.mark.parametrize("has_marker", [True, False])
+@pytest.mark.parametrize("is_mounted", [True, False])
+def test_only_a_containers_own_hosts_file_is_edited(hosts, monkeypatch, has_marker, is_mounted):
+    marker = hosts.with_name(".dockerenv")
+    if has_marker:
+        marker.touch()
+    monkeypatch.setattr(name_resolution, "CONTAINER_MARKERS", [marker])
+    monkeypatch.setattr(name_resolution, "can_resolve", lambda *_: False)
+    monkeypatch.setattr(os.path, "ismount", lambda path: is_mounted and path == hosts)
+    with resolvable_endpoints(ADDRESSES, {}) as strategy:
+        outcome = strategy.name, hosts.read_text() == OWN_ENTRY
+    assert outcome == (("shared file", False) if has_marker and is_mounted else ("drivers", True))
+
+
 @pytest.mark.parametrize(("router", "address"), [(["127.0.0.1"], "127.0.0.1"), ([], "127.0.0.2")])
 @pytest.mark.usefixtures("hosts")
 def test_drivers_settings_are_added_to_the_users(monkeypatch, router, address):
