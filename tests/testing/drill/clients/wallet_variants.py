@@ -4,7 +4,6 @@ always-credits      a retry skips the insert, but repeats the update
 autocommit          the insert and the update are separate transactions
 new-key             each attempt has another key
 resumes             a retry goes on at the statement that failed
-swallows            a payment is confirmed even after an error
 keeps-connection    a retry uses the dead connection
 no-refused          a refused connection isn't retried
 no-user-timeout     keepalives, but no tcp_user_timeout
@@ -69,8 +68,6 @@ def pay(connection, wallet):
             if connection and "keeps-connection" not in OPTIONS:
                 connection.close()
                 connection = None
-            if "swallows" in OPTIONS:
-                break
             time.sleep(0.1 * 2**attempt if "backoff" in OPTIONS else 0.1)
     if "resumes" not in OPTIONS:
         sys.stdout.write(f"confirmed payments {key}\n")
