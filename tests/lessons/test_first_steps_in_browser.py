@@ -64,7 +64,9 @@ def test_wrong_answer_shows_mistake_and_right_answer_passes(lesson_page: Page) -
 
 
 @pytest.mark.slow
-def test_prose_width_is_limited_in_wide_window(lesson_page: Page) -> None:
+def test_prose_is_narrow_prices_on_a_card_are_no_formula_and_the_readme_is_rendered(
+    lesson_page: Page,
+) -> None:
     lesson_page.set_viewport_size({"width": 2400, "height": 900})
     prose = lesson_page.locator(".jp-MarkdownOutput > p").first
     width, size = prose.evaluate("node => [node.clientWidth, parseFloat(getComputedStyle(node).fontSize)]")
@@ -72,15 +74,17 @@ def test_prose_width_is_limited_in_wide_window(lesson_page: Page) -> None:
     table = lesson_page.locator(".jp-MarkdownOutput").first
     assert table.evaluate("node => node.clientWidth") > 2 * width
 
-
-@pytest.mark.slow
-def test_prices_on_card_are_not_rendered_as_formula(lesson_page: Page) -> None:
     prediction = find_scratch_cell(lesson_page, "05.1")
     run_cell(lesson_page, prediction, CARD_WITH_PRICES)
     expect_output(
         find_code_cell(lesson_page, "from aurora_lab.course.display.cards"),
         "It is $0.225 instead of $0.10 a GB.",
     )
+
+    expect(lesson_page.locator("#aurora-lab-side-map")).to_be_visible()  # in place of the file browser
+    lesson_page.get_by_role("tab", name="File Browser").click()
+    lesson_page.locator(".jp-DirListing-item", has_text="README.md").dblclick()
+    expect(lesson_page.locator(".jp-MarkdownViewer h1")).to_be_visible()
 
 
 @pytest.mark.slow
@@ -128,12 +132,6 @@ def test_failed_check_shows_card_hints_advance_and_pass_updates_progress(lesson_
     expect_output(check, "passed", "1 of ", "exercises solved. Next is “")
     run_cell(lesson_page, scratch, "lab.progress()" + CELL_MARKER)
     expect_output(scratch, "1 of ", "●○○", "still unsolved")
-
-
-@pytest.mark.slow
-def test_readme_opens_as_rendered_markdown(lesson_page: Page) -> None:
-    lesson_page.locator(".jp-DirListing-item", has_text="README.md").dblclick()
-    expect(lesson_page.locator(".jp-MarkdownViewer h1")).to_be_visible()
 
 
 @pytest.mark.slow

@@ -1,4 +1,7 @@
-"""Takes lessons 05 and 19 in Chromium, with a mistake in every core exercise. What ends green must earn its point."""
+"""Takes lesson 05 in Chromium with a mistake in every core exercise, and lesson 19 by clicks in the console.
+
+What ends green must earn its point.
+"""
 
 from __future__ import annotations
 
@@ -14,11 +17,8 @@ from support.course.lesson_sources import GRADING_TEST_TIMEOUT_SECONDS
 
 pytestmark = [pytest.mark.slow, pytest.mark.browser, pytest.mark.timeout(GRADING_TEST_TIMEOUT_SECONDS)]
 
-UNCHANGED = {
-    "05.11": "ended with exit code 1",
-    "19.8": "ended with exit code 1",
-}
-"""The lesson has learners run these starters as they are, to see this."""
+UNCHANGED = {"05.11": "ended with exit code 1"}
+"""The lesson has learners run this starter as it is, to see this."""
 
 
 def choose_mistake(cell, exercise):
@@ -28,7 +28,7 @@ def choose_mistake(cell, exercise):
     return next(iter(exercise.wrong.values())).source, "not yet"
 
 
-@pytest.mark.parametrize("lesson", ["05", "19"])
+@pytest.mark.parametrize("lesson", ["05"])
 def test_corrected_answers_pass_and_earn_their_points(lesson):
     exercises = load_lesson(find_places().checks_path(lesson)).exercises
     with open_as_learner(lesson) as learner:

@@ -29,6 +29,20 @@ for major in 17 18; do
         -c "SELECT ST_Distance(ST_Point(0, 0), ST_Point(3, 4))"
 done
 """
+TERRAFORM = """
+aurora-lab start --runtime embedded >&2
+eval "$(aurora-lab env --shell bash)"
+cat > main.tf <<END
+resource "aws_rds_cluster_parameter_group" "offline" {
+  name   = "offline"
+  family = "aurora-postgresql17"
+}
+END
+tofu init >&2
+tofu apply -auto-approve >&2
+aws rds describe-db-cluster-parameter-groups --db-cluster-parameter-group-name offline \
+    --query "DBClusterParameterGroups[0].Description" --output text
+"""
 
 pytestmark = [pytest.mark.containers, pytest.mark.timeout(GRADING_TEST_TIMEOUT_SECONDS)]
 
@@ -85,7 +99,11 @@ def test_postgis_works_offline_on_postgresql_17_and_18() -> None:
     assert run_offline(POSTGIS).split() == ["5", "5"]
 
 
-@pytest.mark.parametrize("lesson", ["18", "21"], ids=["MySQL", "Terraform"])
+def test_terraform_and_its_aws_provider_work_offline() -> None:
+    assert run_offline(TERRAFORM) == "Managed by Terraform\n"
+
+
+@pytest.mark.parametrize("lesson", ["18"], ids=["MySQL"])
 def test_solved_lesson_earns_all_points_offline(lesson: str) -> None:
     grade = f"aurora-lab grade --cell-seconds 180 --report grades /solutions/{lesson}_*.ipynb >&2"
     (graded,) = json.loads(run_offline(f"{grade}; cat grades/grades.json"))

@@ -122,8 +122,22 @@ def write_solved_variant(lesson: str, key: str, folder: Path) -> Path:
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(1800)
+def test_own_answers_pass_with_swapped_readers_and_another_instance_class(tmp_path: Path) -> None:
+    def differs(key: str) -> bool:
+        reader, size = build_word_substitution(PLACES.checks, "05", key)("library-2 db.r6g.large").split()
+        return reader.endswith("-3") and size != "db.r6g.large"
+
+    key = next(filter(differs, (derive_numbered_key(key, number) for number, key in enumerate(KEYS))))
+    copy = write_solved_variant("05", key, tmp_path).rename(tmp_path / submission_file_name("05", key))
+    (results,) = grade_batch([copy], GradeOptions(runtime="embedded", timeout_seconds=600)).results
+    assert {item.item: item.seen for item in results if not item.passed} == {}
+    assert len(results) == len(load_lesson(PLACES.checks_path("05")).exercises)
+
+
+@pytest.mark.slow
 @pytest.mark.timeout(1800)  # two notebooks of up to 600 s each, and a retry
-@pytest.mark.parametrize("lesson", ["05", "13"])
+@pytest.mark.parametrize("lesson", ["13"])
 def test_own_answers_pass_and_copied_ones_earn_under_half(lesson: str, tmp_path: Path) -> None:
     """The copies get the file names that `aurora-lab grade` would give them."""
     mine, neighbour = (derive_numbered_key(KEYS[number], number) for number in (0, 1))
