@@ -116,6 +116,13 @@ def test_shards_together_have_every_test_once_and_balance_durations(project: Pat
     assert shards == [{"long"}, ALL - {"long"}]
 
 
+@pytest.mark.parametrize("file", ["test_app.py", "conftest.py"])
+def test_long_test_stays_with_a_file_that_shares_a_fixture(project: Path, file: str) -> None:
+    with (project / "tests/console" / file).open("a") as source:
+        source.write('import pytest\n@pytest.fixture(scope="module")\ndef cluster(): pass\n')
+    assert selected(project, "--all", "--shard=1/2") == {"quick", "guarantee", "long", "container", "runtime"}
+
+
 def test_invalid_shard_is_refused_with_an_example(project: Path) -> None:
     assert "as in 2/4 for the second of four, not '5/4'" in run_pytest(project, "--shard=5/4")
 
@@ -125,6 +132,16 @@ def test_store_durations_updates_only_the_tests_that_ran(project: Path) -> None:
     stored = json.loads((project / "tests/durations.json").read_text())
     assert 0 < stored.pop("tests/console/test_app.py") < 1
     assert stored == {"tests/lessons/test_lesson_21.py::test_wrong": 40}
+
+
+def test_solutions_have_durations_although_a_whole_run_leaves_them_out() -> None:
+    """Without them, CI gives all lessons to one worker, and starts them last."""
+    recorded = (TESTS_FOLDER / "durations.json").read_text(encoding="utf-8")
+    solved, tried = (
+        set(re.findall(rf"test_lessons\.py::{name}\w+\[(\d\d)\]", recorded))
+        for name in ("test_solution_passes", "test_wrong_answers")
+    )
+    assert solved >= tried > set()
 
 
 def test_each_guarantee_has_its_test_in_ci() -> None:

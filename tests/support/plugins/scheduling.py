@@ -23,9 +23,7 @@ DURATIONS_FILE = TESTS_FOLDER / "durations.json"
 """Seconds by test id, for those that take a second or more. Each file has the mean of its other tests."""
 QUICK_TEST_SECONDS = 0.1
 SEPARATE_UNIT_SECONDS = 30
-"""A test that takes this long gains little from the servers that its file shares."""
-UNSPLIT_FOLDER = "tests/releases/"
-"""There, opening the home that a file shares takes longer than any test."""
+"""A test that takes this long may run on another worker than the rest of its file."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -66,10 +64,21 @@ def expected_seconds(item: pytest.Item) -> float:
     return recorded_durations().get(item.nodeid.partition("::")[0], estimate)
 
 
+@cache
+def has_module_fixture(file: str) -> bool:
+    """Read the source, because xdist's controller knows only the ids of the tests."""
+    paths = (ROOT / file, (ROOT / file).with_name("conftest.py"))
+    return any('scope="module"' in path.read_text(encoding="utf-8") for path in paths if path.is_file())
+
+
 def work_unit(nodeid: str) -> str:
-    """Return the name of the group of tests that one worker runs as a whole: a file, or one long test."""
+    """Return the name of the group of tests that one worker runs as a whole: a file, or one long test.
+
+    A file with a module-scoped fixture stays whole, or each of its long tests would build that image or cluster again.
+    """
+    file = nodeid.partition("::")[0]
     is_long = recorded_durations().get(nodeid, 0) >= SEPARATE_UNIT_SECONDS
-    return nodeid if is_long and not nodeid.startswith(UNSPLIT_FOLDER) else nodeid.partition("::")[0]
+    return nodeid if is_long and not has_module_fixture(file) else file
 
 
 def _units_longest_first(items: Sequence[pytest.Item]) -> list[tuple[str, int]]:
