@@ -13,10 +13,13 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
+import platformdirs
 import pytest
 
 from aurora_lab.common.home import Home
 from aurora_lab.emulator.client.client import stop_region
+from aurora_lab.emulator.runtime.mysql.binaries import default_version, ensure_mysql_binaries
+from aurora_lab.emulator.runtime.package_cache import ensure_postgres
 from support import ROOT, SCRIPTS_FOLDER
 from support.commands import run_command
 
@@ -50,6 +53,9 @@ def mac_environment(folder: Path) -> Iterator[dict[str, str]]:
         result = run_command([uv, *arguments], env=environment, cwd=ROOT, timeout=600)
         assert result.returncode == 0, result.stderr
 
+    # The simulated Mac would download a Mac's programs, which don't run here. It uses this machine's cache instead.
+    ensure_postgres("17.10")
+    ensure_mysql_binaries(default_version())
     install("sync", "--python", f"{sys.version_info.major}.{sys.version_info.minor}")
     (site,) = venv.glob("lib/python*/site-packages")
     shutil.copy(FAKE_MACOS_SCRIPT, site)
@@ -65,6 +71,7 @@ def mac_environment(folder: Path) -> Iterator[dict[str, str]]:
         "HOME": str(folder),
         "AURORA_LAB_HOME": str(data),
         "TMPDIR": str(temporary),
+        "XDG_CACHE_HOME": str(platformdirs.user_cache_path()),
         "PATH": f"{venv / 'bin'}:/usr/bin:/bin",
         "LANG": "C.UTF-8",
     }
