@@ -149,7 +149,7 @@ def _grade_or_split_batch(
         elif interrupted.is_set():
             continue
         elif len(batch) == 1:
-            message = f"Grading stopped unexpectedly. {_summarize_output(graded.output)}"
+            message = _summarize_output(f"Grading stopped unexpectedly.\n{graded.output}")
             submissions.append(Submission(str(notebook), trouble=message))
         else:
             submissions += _grade_or_split_batch([notebook], options, interrupted)

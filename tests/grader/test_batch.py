@@ -98,6 +98,7 @@ def test_incomplete_report_counts_as_not_graded(tmp_path: Path, monkeypatch: pyt
         (16, ""),
         (0, "Grading stopped unexpectedly."),
     ]
+    assert "test session starts" not in submissions[1].trouble
 
 
 @pytest.mark.slow
