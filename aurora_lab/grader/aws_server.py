@@ -150,7 +150,7 @@ def install_client(folder: Path, socket_file: Path, aws: Path) -> None:
 
 def main(path: str) -> None:
     """Serve on the Unix socket `path`, in a new session, until the process is killed."""
-    if not hasattr(os, "pidfd_open"):  # on Linux only
+    if sys.platform != "linux":
         return
     os.setsid()
     signal.signal(signal.SIGINT, signal.SIG_IGN)
@@ -163,23 +163,22 @@ def main(path: str) -> None:
 def _serve(listener: socket.socket) -> None:
     """Fork a process for each call, forward the caller's signals to it, and send back its exit code."""
     connections: dict[socket.socket, int] = {}
-    pidfds: dict[int, socket.socket] = {}
+    sentinels: dict[int, socket.socket] = {}
     while True:
-        watched: list[socket.socket | int] = [listener, *connections, *pidfds]
+        watched: list[socket.socket | int] = [listener, *connections, *sentinels]
         ready, _, _ = select.select(watched, [], [])
         for item in ready:
             if item is listener:
                 load_cli()
                 connection, _ = listener.accept()
                 with contextlib.suppress(OSError, ValueError):
-                    pid = _fork_call(connection, [listener, *connections], list(pidfds))
-                    pidfd = os.pidfd_open(pid)
+                    pid, sentinel = _fork_call(connection, [listener, *connections], list(sentinels))
                     connections[connection] = pid
-                    pidfds[pidfd] = connection
+                    sentinels[sentinel] = connection
                     continue
                 connection.close()
             elif isinstance(item, int):
-                connection = pidfds.pop(item)
+                connection = sentinels.pop(item)
                 os.close(item)
                 _send_exit_code(connection, connections.pop(connection))
             elif item in connections:
@@ -188,8 +187,11 @@ def _serve(listener: socket.socket) -> None:
 
 def _fork_call(
     connection: socket.socket, inherited_sockets: list[socket.socket], inherited_fds: list[int]
-) -> int:
-    """Read a request, fork a process for it, and return the pid. Raise OSError or ValueError."""
+) -> tuple[int, int]:
+    """Read a request, and fork a process for it. Raise OSError or ValueError.
+
+    Return the pid, and a pipe that closes when the process exits. Portable builds of Python lack `os.pidfd_open`.
+    """
     connection.settimeout(READ_TIMEOUT_SECONDS)
     _, caller_fds, _, _ = socket.recv_fds(connection, 1, PASSED_FD_COUNT)
     try:
@@ -199,6 +201,7 @@ def _fork_call(
         # After this acknowledgement the client no longer falls back, so the call never runs twice.
         connection.sendall(b"+")
         connection.settimeout(None)
+        sentinel, child_end = os.pipe()
         pid = os.fork()
         if pid == 0:
             for other in (*inherited_sockets, connection):
@@ -206,10 +209,11 @@ def _fork_call(
             for fd in inherited_fds:
                 os.close(fd)
             _run_cli_and_exit(request, caller_fds)
+        os.close(child_end)
     finally:
         for fd in caller_fds:
             os.close(fd)
-    return pid
+    return pid, sentinel
 
 
 def _recv_exactly(connection: socket.socket, size: int) -> bytes:

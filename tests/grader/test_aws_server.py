@@ -20,7 +20,7 @@ from support.temp_folders import temporary_server_folder
 from support.waiting import eventually
 
 needs_server = pytest.mark.skipif(
-    not hasattr(os, "pidfd_open") or " " in sys.executable,
+    sys.platform != "linux" or " " in sys.executable,
     reason="the server needs Linux, and a Python whose path fits into a shebang line",
 )
 
