@@ -568,7 +568,7 @@ def _read_drill_writes(region: RegionView, first_line: str, table: str) -> list[
         )
     try:
         return [(from_epoch(at), str(operation), int(number)) for at, operation, number in rows]
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise Mistake(
             "no-numbers",
             f"Some rows in `{table}` have no `number`.",

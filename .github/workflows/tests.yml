@@ -26,7 +26,7 @@ jobs:
       fail-fast: false
       matrix:
         system: [ubuntu-latest, macos-15]
-        python: ["3.11", "3.12", "3.13", "3.14", "3.15"]
+        python: ["3.15"]
     env:
       UV_PYTHON: ${{ matrix.python }}
     steps:
@@ -70,4 +70,7 @@ jobs:
         with:
           persist-credentials: false
           fetch-depth: 0  # the homes of earlier releases are made from their commits
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: .ci/run --all --shard=${{ matrix.shard }}/${{ strategy.job-total }}

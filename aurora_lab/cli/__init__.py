@@ -11,11 +11,11 @@ from aurora_lab import unsupported_platform_message
 
 def python_version_error(version: "tuple[int, int]") -> str:
     """Return an error message if `version` (major, minor) is too old, or an empty string."""
-    if version >= (3, 11):
+    if version >= (3, 15):
         return ""
     return (
-        "aurora-lab needs Python 3.11 or newer, and this is Python {}.{}. "
-        "Run `uv run --python 3.13 aurora-lab` in the project's folder, or install a newer Python.".format(
+        "aurora-lab needs Python 3.15, and this is Python {}.{}. "
+        "Run `uv run --python 3.15 aurora-lab` in the project's folder, or install a newer Python.".format(
             *version
         )
     )

@@ -47,7 +47,7 @@ def log_traceback(error: BaseException) -> Path:
         log.touch(mode=0o600)
         with log.open("a", encoding="utf-8") as file:
             file.write(text)
-    except (OSError, RuntimeError):
+    except OSError, RuntimeError:
         with tempfile.NamedTemporaryFile(prefix="aurora-lab-", suffix=".log", delete=False) as fallback:
             fallback.write(text.encode())
         return Path(fallback.name)

@@ -86,7 +86,7 @@ class AuroraLabGroup(click.Group):
         try:
             with handle_signals():
                 result = super().main(args, prog_name, COMPLETION_VARIABLE, standalone_mode=False, **extra)
-        except (click.Abort, KeyboardInterrupt):
+        except click.Abort, KeyboardInterrupt:
             sys.exit(130)
         except click.UsageError as error:
             path = error.ctx.command_path if error.ctx else prog_name

@@ -5,13 +5,12 @@ from __future__ import annotations
 import os
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE, MAX_SCALE, MIN_SCALE
 
-F = TypeVar("F", bound=Callable[..., Any])
 RUNTIMES = ("auto", "embedded", "containers")
 
 
@@ -43,7 +42,7 @@ workspace_option = click.option(
 yes_option = click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 
 
-def startup_options(command: F) -> F:
+def startup_options[F: Callable[..., Any]](command: F) -> F:
     """Add `--runtime` and `--scale`, which control how a region is started."""
     command = click.option(
         "--scale",

@@ -258,7 +258,7 @@ class Home:
         """Return the contents of `region.json`, or None. The caller must check whether the region is still running."""
         try:
             return RegionInfo(**json.loads(self.info_file.read_text()))
-        except (FileNotFoundError, ValueError, TypeError):
+        except FileNotFoundError, ValueError, TypeError:
             return None
 
     def write_info(self, info: RegionInfo) -> None:

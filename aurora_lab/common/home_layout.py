@@ -12,11 +12,10 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TypeAlias
 
-Rule: TypeAlias = "Layout | bytes | None"
+type Rule = Layout | bytes | None
 """A folder's layout, a pattern for the start of a file's content, or None if the name is enough."""
-Layout: TypeAlias = Mapping[str, Rule]
+type Layout = Mapping[str, Rule]
 """Rules by a pattern for the entry's name."""
 
 LOCK_FILE = "region.lock"

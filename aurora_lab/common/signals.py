@@ -119,7 +119,7 @@ def _flush_or_discard_output() -> None:
     for stream in (sys.stdout, sys.stderr):
         try:
             stream.flush()
-        except (OSError, ValueError):
+        except OSError, ValueError:
             with suppress(OSError, ValueError):
                 _redirect_to_devnull(stream.fileno())
 

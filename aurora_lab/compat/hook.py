@@ -13,9 +13,8 @@ TYPE_CHECKING = False  # importing `typing` would slow down every process that i
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
     from types import CodeType, ModuleType
-    from typing import Any, TypeVar
+    from typing import Any
 
-    _Class = TypeVar("_Class", bound=type)
     _SearchPath = Sequence[str] | None
 
 _PREFIX = "aurora_lab."
@@ -78,10 +77,10 @@ def keep_old_names(module: str, **names: str) -> None:
     vars(sys.modules[module]).setdefault("__getattr__", resolve)
 
 
-def old_names(**names: str) -> Callable[[_Class], _Class]:
+def old_names[C: type](**names: str) -> Callable[[C], C]:
     """A class decorator that keeps renamed methods and attributes available: `old="new"`."""
 
-    def decorate(cls: _Class) -> _Class:
+    def decorate(cls: C) -> C:
         for old, new in names.items():
             setattr(cls, old, _Alias(new))
         return cls

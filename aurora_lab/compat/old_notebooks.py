@@ -37,13 +37,12 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import wraps
-from typing import Any, TypeVar
+from typing import Any
 
 from aurora_lab.compat import check_adapters as adapters
 from aurora_lab.compat.check_adapters import CheckCall
 from aurora_lab.compat.first_edition_checks import CHECKS
 
-_Exercise = TypeVar("_Exercise")
 EDITION_EVIDENCE = "notebook's edition"
 """The lab adds this to the evidence. It can't be a variable's name, and a grader overwrites it."""
 _LOAD = ("REQUESTS", "REQUESTS_PER_ACU")
@@ -122,7 +121,7 @@ DIFFERENCES = {
 }
 
 
-def accept_old_notebooks(exercise: _Exercise) -> _Exercise:
+def accept_old_notebooks[Exercise](exercise: Exercise) -> Exercise:
     """Return an `Exercise` that also collects and checks the evidence of old notebooks."""
     current: Any = exercise  # its class is in a higher layer
     difference = DIFFERENCES.get(current.id)
@@ -141,7 +140,7 @@ def accept_old_notebooks(exercise: _Exercise) -> _Exercise:
             raise
 
     variables = tuple(dict.fromkeys([*current.variables, *difference.renamed, *difference.variables]))
-    adapted: _Exercise = replace(current, check=check, variables=variables)
+    adapted: Exercise = replace(current, check=check, variables=variables)
     return adapted
 
 

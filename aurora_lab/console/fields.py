@@ -10,9 +10,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from dataclasses import KW_ONLY, dataclass
 from datetime import UTC, datetime
-from typing import Any, ClassVar, Generic, TypeVar
-
-T = TypeVar("T")
+from typing import Any, ClassVar
 
 RawValue = list[str]
 """What the browser sends under one name."""
@@ -40,7 +38,7 @@ def choices(*values: Any) -> list[Choice]:
 
 
 @dataclass(frozen=True)
-class Field(ABC, Generic[T]):
+class Field[T](ABC):
     name: str
     """`SCOPE.Parameter` for a field that sets an API parameter (see `Form.params`); otherwise a name without a dot."""
     label: str
@@ -177,7 +175,7 @@ class LocalTime(Field[datetime]):
             time = datetime.fromisoformat("".join(raw))
             if time.tzinfo is not None:
                 return time.astimezone(UTC)
-        except (ValueError, OverflowError):
+        except ValueError, OverflowError:
             pass
         raise FieldError("Enter a date and a time.")
 

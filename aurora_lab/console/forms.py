@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 from werkzeug.datastructures import MultiDict
 
@@ -18,8 +18,6 @@ from aurora_lab.common.json_text import parse_json_object
 from aurora_lab.console.errors import ApiError, ConsoleError
 from aurora_lab.console.fields import Field, FieldError, RawValue
 from aurora_lab.console.steps import Document
-
-T = TypeVar("T")
 
 DEFAULTS_FIELD = "_defaults"
 """The hidden field with the defaults that the browser was shown. They tell which values the user has changed."""
@@ -99,7 +97,7 @@ class Form:
         self.summary = [bound for bound in self.changes if bound.field.name not in exclude]
         self.section()
 
-    def add(self, new_field: Field[T]) -> T:
+    def add[T](self, new_field: Field[T]) -> T:
         """Add a field to the current section, and return its value. If the input is invalid, return the default."""
         bound = self.fields[new_field.name] = self._bind(new_field)
         if self._is_preset:

@@ -308,7 +308,8 @@ def _import_check_file(path: Path, checks: Path) -> ModuleType:
         sys.modules[package] = importlib.util.module_from_spec(package_spec)
         register_checks_package(package)
     name = ".".join([package, *path.relative_to(checks).with_suffix("").parts])
-    spec = importlib.util.spec_from_file_location(name, path, loader=_NoBytecodeLoader(name, str(path)))
+    loader: Any = _NoBytecodeLoader(name, str(path))  # typeshed still requires the removed `load_module`
+    spec = importlib.util.spec_from_file_location(name, path, loader=loader)
     if spec is None or spec.loader is None:
         raise CheckLoadError(f"{path} cannot be loaded as Python.")
     module = importlib.util.module_from_spec(spec)

@@ -659,7 +659,7 @@ class Lab(LabHelpers, MySqlHelpers):
         """Return the cells of the exercise's lesson, as they were handed out."""
         try:
             return list(read_edition(self._open_edition(exercise), exercise[:2]).cells)
-        except (CourseError, NotebookError):  # checks without a built notebook
+        except CourseError, NotebookError:  # checks without a built notebook
             return []
 
     def _missing_imports(self, exercise: str) -> list[str]:
@@ -757,7 +757,7 @@ def _prediction_rows(
     """Return card rows with a prediction's question and answer. The question is several cells above the card."""
     try:
         question, options = read_prediction(read_edition(edition, metadata["id"][:2]), metadata["id"])
-    except (CourseError, NotebookError):  # checks without a built notebook
+    except CourseError, NotebookError:  # checks without a built notebook
         question = ""
         options = {}
 

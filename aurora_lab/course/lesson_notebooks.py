@@ -146,5 +146,5 @@ def _summarize(path: Path, folder: Path, saved_at: int, size: int) -> _Summary:
         is_lesson = "lesson" in notebooks.lesson_metadata(notebook) and not is_single_exercise
         lesson = detect_lesson(notebook) if is_lesson else path.name
         return _Summary(lesson, _read_answers(notebook), Workspace(folder).has_own_work(path), saved_at)
-    except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
+    except ValueError, TypeError, KeyError, AttributeError, RecursionError:
         return _Summary(path.name, frozenset(), True, 0)

@@ -196,7 +196,7 @@ def read_catalog_entry(path: Path, _mtime_ns: int) -> CatalogEntry:
         for role, exercises in by_role.items():
             exercises += [str(mark["exercise"]) for mark in marks if mark.get("role") == role]
         text = "\n".join("".join(cell.get("source", "")) for cell in notebook["cells"])
-    except (OSError, ValueError, KeyError, TypeError, AttributeError):
+    except OSError, ValueError, KeyError, TypeError, AttributeError:
         pass  # list the lesson anyway
     title = str(metadata.get("title") or slug.replace("_", " "))
     return CatalogEntry(

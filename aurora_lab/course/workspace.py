@@ -154,7 +154,7 @@ class Workspace:
         try:
             files = json.loads(self.manifest_path.read_bytes())["files"]
             return {name: digest for name, digest in files.items() if isinstance(digest, str)}
-        except (FileNotFoundError, ValueError, KeyError, TypeError, AttributeError, RecursionError):
+        except FileNotFoundError, ValueError, KeyError, TypeError, AttributeError, RecursionError:
             return {}
 
     def _write_manifest(self, hashes: dict[str, str]) -> None:

@@ -122,7 +122,7 @@ def _has_lab_config(environment: Mapping[str, str]) -> bool:
         return False
     try:
         return all(Path(environment[name]).read_text() == LAB_CONFIG for name in CONFIG_FILE_VARIABLES)
-    except (KeyError, OSError, ValueError):
+    except KeyError, OSError, ValueError:
         return False
 
 
@@ -163,22 +163,22 @@ def main(path: str) -> None:
 def _serve(listener: socket.socket) -> None:
     """Fork a process for each call, forward the caller's signals to it, and send back its exit code."""
     connections: dict[socket.socket, int] = {}
-    sentinels: dict[int, socket.socket] = {}
+    exit_pipes: dict[int, socket.socket] = {}
     while True:
-        watched: list[socket.socket | int] = [listener, *connections, *sentinels]
+        watched: list[socket.socket | int] = [listener, *connections, *exit_pipes]
         ready, _, _ = select.select(watched, [], [])
         for item in ready:
             if item is listener:
                 load_cli()
                 connection, _ = listener.accept()
                 with contextlib.suppress(OSError, ValueError):
-                    pid, sentinel = _fork_call(connection, [listener, *connections], list(sentinels))
+                    pid, exit_pipe = _fork_call(connection, [listener, *connections], list(exit_pipes))
                     connections[connection] = pid
-                    sentinels[sentinel] = connection
+                    exit_pipes[exit_pipe] = connection
                     continue
                 connection.close()
             elif isinstance(item, int):
-                connection = sentinels.pop(item)
+                connection = exit_pipes.pop(item)
                 os.close(item)
                 _send_exit_code(connection, connections.pop(connection))
             elif item in connections:
@@ -201,7 +201,7 @@ def _fork_call(
         # After this acknowledgement the client no longer falls back, so the call never runs twice.
         connection.sendall(b"+")
         connection.settimeout(None)
-        sentinel, child_end = os.pipe()
+        exit_pipe, child_end = os.pipe()
         pid = os.fork()
         if pid == 0:
             for other in (*inherited_sockets, connection):
@@ -213,7 +213,7 @@ def _fork_call(
     finally:
         for fd in caller_fds:
             os.close(fd)
-    return pid, sentinel
+    return pid, exit_pipe
 
 
 def _recv_exactly(connection: socket.socket, size: int) -> bytes:
@@ -264,12 +264,9 @@ def _reopen_standard_streams() -> None:
     """Recreate sys.stdin, sys.stdout and sys.stderr for the new descriptors, as Python does at startup."""
     with contextlib.suppress(locale.Error):
         locale.setlocale(locale.LC_CTYPE, "")
-    is_c_locale = locale.setlocale(locale.LC_CTYPE) in ("C", "POSIX")
-    encoding = "utf-8" if is_c_locale else locale.nl_langinfo(locale.CODESET)
-    errors = "surrogateescape" if is_c_locale else "strict"
-    sys.stdin = os.fdopen(0, "r", encoding=encoding, errors=errors, closefd=False)
-    sys.stdout = os.fdopen(1, "w", encoding=encoding, errors=errors, closefd=False)
-    sys.stderr = os.fdopen(2, "w", 1, encoding=encoding, errors="backslashreplace", closefd=False)
+    sys.stdin = os.fdopen(0, "r", encoding="utf-8", errors="surrogateescape", closefd=False)
+    sys.stdout = os.fdopen(1, "w", encoding="utf-8", errors="surrogateescape", closefd=False)
+    sys.stderr = os.fdopen(2, "w", 1, encoding="utf-8", errors="backslashreplace", closefd=False)
 
 
 def _forward_signals(connection: socket.socket, pid: int) -> None:

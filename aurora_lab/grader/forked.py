@@ -83,9 +83,9 @@ class ForkedProcess:
             self._connection.settimeout(seconds)
             try:
                 self._exit_code = self._read_number()
-            except (BlockingIOError, TimeoutError):
+            except BlockingIOError, TimeoutError:
                 return None
-            except (OSError, ValueError):  # it died without sending an exit code
+            except OSError, ValueError:  # it died without sending an exit code
                 self._exit_code = -signal.SIGKILL
             self._connection.close()
         return self._exit_code
@@ -272,7 +272,7 @@ def create_cluster_template(folder: Path, runtime: str, copy_from: Path | None =
             if copy_from:
                 template.import_from(copy_from)
             template.ensure_data_dir()
-    except (RuntimeUnavailableError, ToolError, ServerStartError, ClusterError, OSError):
+    except RuntimeUnavailableError, ToolError, ServerStartError, ClusterError, OSError:
         return None  # each region will hit the same error and report it
     return folder
 

@@ -205,7 +205,7 @@ def _read_time_factor(folder: Path) -> float:
     """Return how many times the usual timeout the lesson needs. Only pytest knows which lesson it is grading."""
     try:
         return float(json.loads((folder / REPORT_FILE).read_text()).get("time_factor", 1))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return 1.0
 
 

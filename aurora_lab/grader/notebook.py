@@ -392,7 +392,7 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
             return False
         try:
             replay = self.plan_fallback(block.exercise)
-        except (CourseError, NotebookError):  # such as an installed course
+        except CourseError, NotebookError:  # such as an installed course
             self._missing_retry_reason = NO_SOLUTIONS
             return False
         if self._retry_window.expired():
@@ -546,7 +546,7 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
         try:
             # Learners destroy storage nodes on purpose. Any other server that doesn't start is this machine's fault.
             problems = self.view.problems(ignore_lost_quorum=True)
-        except (RegionGoneError, SqlError):
+        except RegionGoneError, SqlError:
             self.in_doubt |= self._is_first_try
             return "The grader's region has stopped responding."
         return next(iter(problems), "")
@@ -582,7 +582,7 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
             return kernel.last_error()
         except NbCellError as error:
             return kernel.last_error() or sanitize_line(str(error))
-        except (KernelDiedError, OutputLimitError):
+        except KernelDiedError, OutputLimitError:
             raise
         except Exception as error:
             # A real kernel never sends such messages, so the learner's code must have forged them.

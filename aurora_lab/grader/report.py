@@ -268,7 +268,7 @@ def submission_from_dict(stored: dict[str, Any]) -> Submission:
     core = _read_core(stored["lesson"], stored["exercises"])
     results = [
         Result(
-            **_upgrade_result_fields(item) | {"core": core},
+            **dict[str, Any](_upgrade_result_fields(item), core=core),
             notebook=stored["notebook"],
             lesson=stored["lesson"],
             kind="exercise",

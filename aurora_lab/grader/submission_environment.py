@@ -167,7 +167,7 @@ class SubmissionEnvironment:
         try:
             record = json.loads(text)
             evidence = record[exercise]["evidence"]
-        except (ValueError, KeyError, TypeError, RecursionError):
+        except ValueError, KeyError, TypeError, RecursionError:
             return {}
         return evidence if isinstance(evidence, dict) else {}
 

@@ -11,7 +11,7 @@ import re
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar
 
 from jupyter_server.auth.decorator import authorized
 from jupyter_server.base.handlers import APIHandler, JupyterHandler
@@ -33,7 +33,6 @@ CONSOLE_PATH = "aurora-lab/console"
 MAX_THREADS = 16
 MAX_SOURCE_CHARS = 1_000_000
 READ_ONLY_METHODS = ("GET", "HEAD")
-T = TypeVar("T")
 
 _thread_slots = asyncio.Semaphore(MAX_THREADS)
 
@@ -137,7 +136,7 @@ def _insert_and_record(request: dict[str, str]) -> dict[str, str]:
     return {"source": insertion.source, "language": LANGUAGE_NAMES[insertion.language]}
 
 
-async def _run_in_thread(function: Callable[[], T]) -> T:
+async def _run_in_thread[T](function: Callable[[], T]) -> T:
     """Run `function` in a daemon thread. A thread pool would delay Ctrl-C until a waiting view has finished."""
     future: Future[T] = Future()
 

@@ -179,7 +179,7 @@ class JupyterSession:
                 root = str(server_info["root_dir"])
                 if root == str(self.workspace) and self._fetch(url, "api/status"):
                     return url
-            except (OSError, ValueError, KeyError, TypeError):
+            except OSError, ValueError, KeyError, TypeError:
                 continue
         return None
 

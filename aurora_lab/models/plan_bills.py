@@ -5,15 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from decimal import Decimal
-from typing import TypeVar
 
 from aurora_lab.models.billing import Bill, bill, bill_dsql, bill_rds_instance
 from aurora_lab.models.break_even import BreakEven, compute_break_even
 from aurora_lab.models.plan import Plan, read_plan
 from aurora_lab.models.plan_table import locate_error
 from aurora_lab.models.price_book import MissingPriceError, PriceBook, item_unit, own_price
-
-_Result = TypeVar("_Result")
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,9 +66,9 @@ def _compute_bills(plan: Plan, book: PriceBook) -> tuple[Bill, ...]:
     return tuple(bills)
 
 
-def _collect_missing_prices(
-    book: PriceBook, compute: Callable[[PriceBook], _Result]
-) -> tuple[_Result, list[str]]:
+def _collect_missing_prices[Result](
+    book: PriceBook, compute: Callable[[PriceBook], Result]
+) -> tuple[Result, list[str]]:
     """Return the result, which is valid only if no price is missing, and all items that have none."""
     missing: list[str] = []
     while True:

@@ -35,10 +35,8 @@ _CAUSES = (
 
 def describe_syntax_error(text: str, source: str, error: tomllib.TOMLDecodeError) -> str:
     """Return one line with the faulty line of `text`, and its cause."""
-    # Before Python 3.14, only the message has the line's number.
-    position = re.search(r"at line (\d+)", str(error))
-    lines = text.split("\n")
-    number = int(position[1]) if position else len(text.rstrip().split("\n"))
+    lines = text.rstrip().split("\n")
+    number = min(error.lineno, len(lines))
     code = _STRINGS_AND_COMMENTS.sub('""', lines[number - 1])
     cause = next((cause for pattern, cause in _CAUSES if re.search(pattern, code)), str(error))
     return f"{source} is not valid TOML, in {_quote_line(text, number)}. {cause}."

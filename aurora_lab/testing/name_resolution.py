@@ -103,7 +103,7 @@ def resolvable_endpoints(
 def _read_system_hosts() -> str:
     try:
         return hosts_file.remove_lab_block(hosts_file.read_hosts(hosts_file.HOSTS_PATH))
-    except (OSError, hosts_file.MarkerError):
+    except OSError, hosts_file.MarkerError:
         return "127.0.0.1 localhost\n"
 
 
@@ -132,7 +132,7 @@ def can_resolve(strategy: ResolutionStrategy, name: str, address: str, environme
             timeout=PROBE_TIMEOUT_SECONDS,
             check=False,
         )
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return False
     return result.returncode == 0
 

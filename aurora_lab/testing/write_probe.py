@@ -22,7 +22,7 @@ PROBE_TIMEOUT_SECONDS = 0.4
 """The timeout for one heartbeat or connection attempt, on an idle machine."""
 JOIN_TIMEOUT_SECONDS = 60.0
 
-ProbeSession = Generator[Any, None, None]
+ProbeSession = Generator[Any]
 """A generator that connects, and then yields after each successful statement."""
 
 

@@ -45,7 +45,7 @@ def remove_stale_pid_file(path: Path) -> None:
         is_proxy = "--error-target" in psutil.Process(int(path.read_text())).cmdline()
     except OSError:
         return
-    except (ValueError, psutil.Error):
+    except ValueError, psutil.Error:
         is_proxy = False
     if not is_proxy:
         path.unlink()

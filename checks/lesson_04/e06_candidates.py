@@ -112,7 +112,7 @@ def check_quorum_candidates(_region: RegionView, evidence: Evidence) -> Passed:
             row.values() if isinstance(row, dict) else row for row in decode_literal(need(evidence, "kept"))
         )
         answer = {(int(v), int(vw), int(vr)) for v, vw, vr in rows}
-    except (TypeError, ValueError, OverflowError):
+    except TypeError, ValueError, OverflowError:
         raise Mistake(
             "not-candidates",
             "`kept` isn't a list of candidates.",

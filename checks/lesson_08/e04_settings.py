@@ -185,5 +185,5 @@ def _verify_settings(cluster: Mapping[str, Any], settings: Mapping[str, Any]) ->
 def _float_or_zero(value: Any) -> float:
     try:
         return float(value)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return 0.0

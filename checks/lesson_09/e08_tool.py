@@ -67,7 +67,7 @@ def check_fixed_calculator(_region: RegionView, evidence: Evidence) -> Passed:
         totals = read_numbers(evidence, "totals", len(DESIGNS))
     seen = f"The totals are {', '.join(format_dollars(total) for total in totals)}."
     expected = "What each of the four designs costs a month."
-    if all(map(is_close, totals, _monthly_totals())):
+    if all(map(is_close, totals, _monthly_totals(), strict=True)):
         return Passed(seen)
     for name, bugs in (
         ("as-it-was", {"always_surcharge": True, "always_bill_io": True}),
@@ -76,7 +76,7 @@ def check_fixed_calculator(_region: RegionView, evidence: Evidence) -> Passed:
         ("never-dearer", {"never_surcharge": True}),
         ("never-dearer", {"never_surcharge": True, "always_bill_io": True}),
     ):
-        if all(map(is_close, totals, _monthly_totals(**bugs))):
+        if all(map(is_close, totals, _monthly_totals(**bugs), strict=True)):
             raise Mistake(name, seen, expected)
     position, correct = next(
         (position, correct)

@@ -90,7 +90,7 @@ def check_read_your_writes(region: RegionView, evidence: Evidence) -> Passed:
         # Allow one more second: on a busy machine, the fans don't all start at once.
         fastest_seconds = min(seconds)
         ended_at = browsing_ended_at + timedelta(seconds=max(seconds) + 1)
-    except (KeyError, TypeError, ValueError, OverflowError, OSError):
+    except KeyError, TypeError, ValueError, OverflowError, OSError:
         raise Mistake(
             "no-evening",
             "`visits` isn't what `shop.simulate_visits(buy, my_seats)` returns.",

@@ -31,7 +31,7 @@ class Transaction:
     has_locked_rows: bool
     """Whether it read rows with FOR UPDATE."""
 
-    def overlaps(self, other: "Transaction") -> bool:
+    def overlaps(self, other: Transaction) -> bool:
         """Return whether the two transactions were open at the same time."""
         return self is not other and self.started_at < other.ended_at and other.started_at < self.ended_at
 

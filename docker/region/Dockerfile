@@ -3,8 +3,8 @@
 #
 #   docker build -t aurora-lab/region:0.4.0 -f docker/region/Dockerfile .
 #
-# BASE may be any Debian or Ubuntu with tzdata, Python 3.11 or newer and its venv.
-ARG BASE=python:3.13-slim-bookworm
+# BASE may be any Debian or Ubuntu with tzdata, Python 3.15 and its venv.
+ARG BASE=python:3.15-slim-bookworm
 FROM ${BASE} AS build
 # It decides the order of init scripts.
 RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends locales \

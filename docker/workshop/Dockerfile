@@ -5,8 +5,8 @@
 #   docker build -t aurora-lab/workshop -f docker/workshop/Dockerfile .
 #   docker run --rm -p 127.0.0.1:8888:8888 -v aurora-lab:/home/learner aurora-lab/workshop
 #
-# BASE may be any Debian or Ubuntu with Python 3.11 or newer and its venv.
-ARG BASE=python:3.13-slim-bookworm
+# BASE may be any Debian or Ubuntu with Python 3.15 and its venv.
+ARG BASE=python:3.15-slim-bookworm
 FROM ${BASE} AS course
 
 # tini ends what processes leave behind; PostgreSQL reads time zones; less is the pager of psql, and readline its editor.

@@ -4,16 +4,13 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 from aurora_lab.common.timeouts import StallTimeout
-
-T = TypeVar("T")
 
 MIN_POLL_SECONDS, MAX_POLL_SECONDS = 0.005, 0.25
 
 
-def eventually(probe: Callable[[], T], description: str, seconds: float = 60.0) -> T:
+def eventually[T](probe: Callable[[], T], description: str, seconds: float = 60.0) -> T:
     """Poll until `probe` returns a true value, and return it. Fail if its value doesn't change for `seconds`.
 
     The pause between polls is three times as long as a poll, to leave CPU time for the awaited work.

@@ -278,7 +278,7 @@ def _archive_replaced_edition(paths: CoursePaths, number: str, edition: str) -> 
     """Learners may still hand in the notebook that this build replaces."""
     try:
         previous = read_edition(paths, number)
-    except (CourseError, NotebookError):  # a new lesson, or a notebook with git's conflict markers
+    except CourseError, NotebookError:  # a new lesson, or a notebook with git's conflict markers
         return
     if (read_stamp(previous) or name_edition(number, previous)) != edition:
         print_to_stderr(

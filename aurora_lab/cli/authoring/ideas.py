@@ -123,7 +123,7 @@ def _render_picture(source: LessonSource, folder: Path, description: str, target
     if target.endswith(".json"):
         try:
             return render_player(json.loads((folder / target).read_bytes()))
-        except (OSError, ValueError, LookupError, TypeError):
+        except OSError, ValueError, LookupError, TypeError:
             return ""
     data = _read_plot(source, target) if target.startswith(PLOT_SCHEME) else _read_png(folder / target)
     return data and f'<img alt="{escape(description)}" src="data:image/png;base64,{data}">'

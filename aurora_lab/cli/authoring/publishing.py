@@ -12,7 +12,7 @@ def read_repository_url(root: Path) -> str:
     """Return the GitHub URL in the course's pyproject.toml, or an empty string."""
     try:
         project = tomllib.loads((root / "pyproject.toml").read_text(encoding="utf-8"))["project"]
-    except (OSError, KeyError):
+    except OSError, KeyError:
         return ""
     url = str(project.get("urls", {}).get("Repository", "")).rstrip("/").removesuffix(".git")
     return url if url.startswith(GITHUB_URL) else ""

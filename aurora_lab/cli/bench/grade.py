@@ -85,7 +85,7 @@ def measure_graders(count: int, sandbox: str) -> list[GraderResult]:
     nbgrader = _measure_other_grader("nbgrader", measure_nbgrader, count)
     second_run = measure_our_grader(count, sandbox)
     otter = _measure_other_grader("otter", measure_otter, count)
-    return [*map(_mean_result, first_run, second_run), *filter(None, (nbgrader, otter))]
+    return [*map(_mean_result, first_run, second_run, strict=True), *filter(None, (nbgrader, otter))]
 
 
 def _measure_other_grader(

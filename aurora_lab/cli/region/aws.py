@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any
 
@@ -11,7 +11,7 @@ import click
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.invocation import print_message
-from aurora_lab.cli.options import F, home_option, yes_option
+from aurora_lab.cli.options import home_option, yes_option
 from aurora_lab.course.places import find_places
 from aurora_lab.course.real_aws.api import ENGINE, RealAws, emulated_account
 from aurora_lab.course.real_aws.errors import CredentialsError, RealAwsError
@@ -51,7 +51,7 @@ def as_command_errors() -> Iterator[None]:
         raise CommandError(str(error)) from error
 
 
-def account_options(command: F) -> F:
+def account_options[F: Callable[..., Any]](command: F) -> F:
     """Add `--home`, `--profile`, `--region` and `--on-lab`, which select the account."""
     for option in (
         home_option,

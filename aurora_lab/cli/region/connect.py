@@ -192,7 +192,7 @@ def mysql_command(
 def _option_file_has_password() -> bool:
     try:
         options = Path("~/.my.cnf").expanduser().read_bytes()
-    except (OSError, RuntimeError):
+    except OSError, RuntimeError:
         return False
     return NO_DOTFILES_VARIABLE not in os.environ and bool(
         re.search(rb"(?m)^\s*(password\b|!include)", options)

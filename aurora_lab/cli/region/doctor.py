@@ -375,7 +375,7 @@ def _supports_endpoint_url(cli_version: tuple[int, ...]) -> bool:
 def _command_output(*command: str) -> str:
     try:
         result = subprocess.run(command, capture_output=True, text=True, timeout=30, check=False)
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return ""
     return (result.stdout or result.stderr).strip()
 

@@ -66,7 +66,7 @@ def _run_live_map(home: Home, cluster: str | None, frames: FrameSequence) -> Non
                     )
                 if read_key(POLL_SECONDS) in ("q", "Q"):
                     return
-    except (KeyboardInterrupt, EOFError):
+    except KeyboardInterrupt, EOFError:
         return
 
 

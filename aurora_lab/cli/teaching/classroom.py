@@ -166,7 +166,6 @@ def _download_records(hub: str, folder: Path) -> None:
     folder.mkdir(mode=0o700)
     try:
         with tarfile.open(fileobj=content) as records:
-            records.extraction_filter = getattr(tarfile, "data_filter", None)  # Python has it from 3.11.4 on.
             records.extractall(folder)
     except tarfile.TarError as error:
         raise CommandError(f"{hub} didn't send a class's records. Check the hub's address.") from error

@@ -17,7 +17,6 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from datetime import timedelta
 from functools import partial
-from typing import TypeVar
 
 import click
 from rich.console import Console
@@ -54,8 +53,6 @@ from aurora_lab.common.home import Home, default_home
 from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.client import client
 from aurora_lab.testing.cluster import READY_TIMEOUT_SECONDS
-
-T = TypeVar("T")
 
 TARGET_CLASSES: dict[str, type[TortureTarget]] = {
     kind.engine: kind for kind in (TortureTarget, MySqlTarget, RdsInstanceTarget, DsqlTarget)
@@ -372,7 +369,7 @@ class TortureRun:
             self.report.faults = self._nemesis.fault_counts + self._upgrade_counts
 
 
-def retry_on_client_errors(target: TortureTarget, action: Callable[[], T], description: str) -> T:
+def retry_on_client_errors[T](target: TortureTarget, action: Callable[[], T], description: str) -> T:
     """Retry `action` on client errors and return its result. May raise TimeoutError."""
     results: list[T] = []
 

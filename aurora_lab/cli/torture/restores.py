@@ -11,14 +11,11 @@ import random
 import threading
 from collections.abc import Callable, Hashable, Iterator
 from datetime import datetime
-from typing import TypeVar
 
 from botocore.exceptions import ClientError
 
 from aurora_lab.cli.torture.history import History, HistoryPoint
 from aurora_lab.cli.torture.target import CLUSTER_NAME, INSTANCE_CLASS, TRANSIENT_ERRORS, TortureTarget
-
-T = TypeVar("T")
 
 POINT_IN_TIME = "moment"
 SNAPSHOT = "snapshot"
@@ -117,7 +114,7 @@ class RestoreCheck:
         except RestoreError as error:
             self._violations = [str(error)]
 
-    def _retry(self, action: Callable[[], T]) -> T:
+    def _retry[T](self, action: Callable[[], T]) -> T:
         """Retry `action` on transient errors and return its result. Raise RestoreError if the check is cancelled."""
         while not self._cancelled.is_set():
             try:

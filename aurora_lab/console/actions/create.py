@@ -295,7 +295,7 @@ def _create(
     tags: list[Document],
     create_network: CreateNetwork,
 ) -> Outcome:
-    params = _database_params(form, plan, password) | ({"Tags": tags} if tags else {})
+    params: Document = _database_params(form, plan, password) | ({"Tags": tags} if tags else {})
     identifier = params.get(plan.identifier_param, "")
     # Without a Port, the region uses its own default, which differs if 5432 is taken on this machine.
     port = params.get("Port") or (plan.port if plan.engine == AURORA_MYSQL else aws.connection.info.port)

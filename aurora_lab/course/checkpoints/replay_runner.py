@@ -92,7 +92,7 @@ def _run_cells(replay: Replay, execute: Executor, report: LineWriter) -> list[st
 def _split_into_statements(source: str) -> list[str]:
     try:
         return [ast.unparse(statement) for statement in ast.parse(to_python(source)).body]
-    except (SyntaxError, ValueError):  # a learner's answer: the kernel reports the error
+    except SyntaxError, ValueError:  # a learner's answer: the kernel reports the error
         return [source]
 
 

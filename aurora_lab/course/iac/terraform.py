@@ -154,7 +154,7 @@ def _probe_version(program: Path, environ: Environment) -> str:
             timeout=VERSION_TIMEOUT_SECONDS,
             check=False,
         )
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return ""
     match = re.search(r"^(?:OpenTofu|Terraform) v(\d+)\.(\d+)\S*", result.stdout, re.MULTILINE)
     is_usable = match and not result.returncode and (int(match[1]), int(match[2])) >= OLDEST_VERSION

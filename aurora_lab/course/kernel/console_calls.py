@@ -118,7 +118,7 @@ def _is_done(home: Home, code: str) -> bool:
     try:
         recorded = json.loads(_record_path(home, code).read_bytes())
         return bool(recorded == _resource_ids(home, code))
-    except (OSError, ValueError, RegionError):
+    except OSError, ValueError, RegionError:
         return False
 
 

@@ -46,7 +46,7 @@ def cell_definitions(
     """Yield a cell's side-effect-free definitions, and add its read-only functions to `read_only_functions`."""
     try:
         body = ast.parse(transform(source)).body
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return  # a cell in another language
     for statement in body:
         if isinstance(statement, ast.FunctionDef) and _is_read_only(statement, read_only_functions):
@@ -130,6 +130,6 @@ def only_computes(python: str) -> bool:
     """Return whether a cell calls nothing but built-in functions, and so can't depend on the region."""
     try:
         calls = [node.func for node in ast.walk(ast.parse(python)) if isinstance(node, ast.Call)]
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return True  # It won't run.
     return all(isinstance(call, ast.Name) and hasattr(builtins, call.id) for call in calls)

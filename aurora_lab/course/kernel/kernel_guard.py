@@ -110,7 +110,7 @@ def _start_cell_runner(shell: Any) -> Any:
 
     try:
         cells = LessonCells(path.absolute())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
     from aurora_lab.course.exercises import Lesson, load_lesson
     from aurora_lab.course.kernel.rerun.runner import CellRunner
@@ -172,7 +172,7 @@ def _read_lesson_cells(path: Path) -> list[str]:
         cells = [cell for cell in notebook["cells"] if cell["cell_type"] == "code"]
         sources = ["".join(cell["source"] or "").replace("\r\n", "\n").strip() for cell in cells]
         marked = any("aurora_lab" in (part.get("metadata") or {}) for part in (notebook, *cells))
-    except (OSError, ValueError, KeyError, TypeError, AttributeError, RecursionError):
+    except OSError, ValueError, KeyError, TypeError, AttributeError, RecursionError:
         return []
     return sources if marked or any(map(CHECK_CALL.search, sources)) else []
 

@@ -544,7 +544,7 @@ class RealAws:
         """Return the Regions that the account has enabled, or none if the request fails."""
         try:
             regions = self._client("ec2").describe_regions()["Regions"]
-        except (BotoCoreError, ClientError):
+        except BotoCoreError, ClientError:
             return []
         return [str(region["RegionName"]) for region in regions]
 

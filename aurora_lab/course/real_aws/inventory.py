@@ -195,7 +195,7 @@ def _format_origin(resource: Resource) -> str:
     try:
         expires = datetime.fromisoformat(resource.tags[EXPIRES_KEY])
         hours = (expires - datetime.now(UTC)).total_seconds() / 3600
-    except (KeyError, ValueError, TypeError):
+    except KeyError, ValueError, TypeError:
         return lesson
     return (
         f"{lesson}, delete it within {hours:.1f} h" if hours > 0 else f"{lesson}, overdue by {-hours:.1f} h"

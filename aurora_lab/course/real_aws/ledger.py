@@ -67,7 +67,7 @@ def load_deployments(lesson: str | None = None) -> list[Deployment]:
     for file in sorted(ledger_dir().glob(f"lesson-{lesson or '*'}-*.json")):
         try:
             recorded.append(Deployment(**json.loads(file.read_text(encoding="utf-8"))))
-        except (OSError, ValueError, TypeError):
+        except OSError, ValueError, TypeError:
             continue  # A record is written before any resource is created, so a truncated one can be ignored.
     return recorded
 

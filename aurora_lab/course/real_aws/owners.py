@@ -67,7 +67,7 @@ def user_at_host() -> str:
     """Return `user@host`. The domain is dropped, because it changes with the network."""
     try:
         user = getpass.getuser()
-    except (KeyError, OSError):  # a container may run with a UID that has no passwd entry
+    except KeyError, OSError:  # a container may run with a UID that has no passwd entry
         user = ""
     return f"{user}@{platform.node().partition('.')[0]}"
 

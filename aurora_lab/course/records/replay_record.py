@@ -41,5 +41,5 @@ class ReplayRecord:
         try:
             content = json.loads(self._path.read_bytes())
             return set(content["exercises"]), set(content["databases"])
-        except (FileNotFoundError, ValueError, TypeError, KeyError):
+        except FileNotFoundError, ValueError, TypeError, KeyError:
             return set(), set()

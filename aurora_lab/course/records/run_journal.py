@@ -69,7 +69,7 @@ def read_journal(home: Home, lesson: str) -> list[CellRun]:
         runs = json.loads(journal_path(home, lesson).read_bytes())
         # Earlier releases wrote other fields, too.
         return [CellRun(**{name: run[name] for name in run.keys() & CellRun.__slots__}) for run in runs]
-    except (OSError, ValueError, TypeError, AttributeError):
+    except OSError, ValueError, TypeError, AttributeError:
         return []
 
 

@@ -99,7 +99,7 @@ def _describe_in_region(region: str, operation: str, **params: Any) -> Document:
     """Call an RDS operation in a Region. Return an empty response if the Region is already down."""
     try:
         return dict(getattr(boto3.client("rds", region_name=region), operation)(**params))
-    except (BotoCoreError, ClientError):
+    except BotoCoreError, ClientError:
         return defaultdict(list)
 
 

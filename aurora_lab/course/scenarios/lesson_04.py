@@ -70,7 +70,7 @@ class StorageScenario(Scenario):
 
     def _fetch_status(self) -> LiveState:
         self.cluster.describe()  # raises the usual error if the cluster doesn't exist
-        clusters = region_status(Home(default_home()))["clusters"]
+        clusters: list[LiveState] = region_status(Home(default_home()))["clusters"]
         return next(item for item in clusters if item["id"] == self.cluster.name)
 
     def _watch_commit(self, commit: BackgroundStatement) -> str:

@@ -150,7 +150,7 @@ def cluster_progress_probe(rds: Any, cluster: str) -> ProgressProbe:
     filters = cluster_filters(cluster)
     started_at = datetime.now(UTC)
 
-    def probe() -> Hashable:
+    def probe() -> tuple[Hashable, ...]:
         clusters = rds.describe_db_clusters(Filters=filters)["DBClusters"]
         instances = rds.describe_db_instances(Filters=filters)["DBInstances"]
         events = rds.describe_events(SourceIdentifier=cluster, SourceType="db-cluster", StartTime=started_at)

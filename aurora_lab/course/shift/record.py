@@ -101,7 +101,7 @@ def load_recent_shift(home: Home, max_age_seconds: float = math.inf) -> ShiftRec
     path = _record_path(home)
     try:
         return parse_shift(path.read_text()) if time.time() - path.stat().st_mtime < max_age_seconds else None
-    except (OSError, ValueError, TypeError, KeyError, AttributeError, OverflowError, RecursionError):
+    except OSError, ValueError, TypeError, KeyError, AttributeError, OverflowError, RecursionError:
         return None
 
 

@@ -246,7 +246,7 @@ class Shop:
         """Return why sales have stopped for good, such as `the cluster pizzeria was deleted`, or "" if they haven't."""
         try:
             return f"the cluster {CLUSTER} was deleted" if self.is_deleted() else ""
-        except (RegionError, OSError):
+        except RegionError, OSError:
             return "the region was stopped"
 
     def is_deleted(self) -> bool:
@@ -306,7 +306,7 @@ class Shop:
         def is_met() -> bool:
             try:
                 return condition()
-            except (RegionError, StopIteration):
+            except RegionError, StopIteration:
                 return False
 
         wait_or_raise(is_met, description, RECOVERY_TIMEOUT_SECONDS, 0.1, self._recovery_progress)
@@ -317,7 +317,7 @@ class Shop:
         selling = sum(seller.sale_times[-1:] > [since] for seller in self.sellers)
         try:
             instances = self.cluster.status()["instances"]
-        except (RegionError, LookupError):
+        except RegionError, LookupError:
             instances = []
         return selling, *((item["id"], item["role"], item["status"], item["server"]) for item in instances)
 

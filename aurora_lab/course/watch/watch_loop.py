@@ -206,7 +206,7 @@ class WatchLoop:
             return
         try:
             text = self.context.get_solution(self.current)
-        except (CourseError, SourceError):
+        except CourseError, SourceError:
             self.context.print_line(
                 "The solutions are not installed here. They are in the project's folder `solutions`."
             )

@@ -297,7 +297,7 @@ def _send_request(info: RegionInfo, route: str, body: dict[str, Any] | None, sec
         with error:
             try:
                 message = json.load(error)["error"]
-            except (ValueError, KeyError, TypeError):
+            except ValueError, KeyError, TypeError:
                 message = f"The region responded with HTTP {error.code}."
         is_server_error = error.code >= HTTPStatus.INTERNAL_SERVER_ERROR
         raise (RegionUnhealthyError if is_server_error else RegionError)(message) from None

@@ -286,7 +286,9 @@ class _MetricCurves:
 
 
 def _find_cluster_entry(ledger: Mapping[str, Any], cluster: str) -> Mapping[str, Any]:
-    entries = [entry for entry in ledger["clusters"] if entry["cluster"] == cluster.lower()]
+    entries: list[Mapping[str, Any]] = [
+        entry for entry in ledger["clusters"] if entry["cluster"] == cluster.lower()
+    ]
     if not entries:
         names = ", ".join(sorted({entry["cluster"] for entry in ledger["clusters"]})) or "none"
         raise UnknownClusterError(f"The region has never had a cluster {cluster}. Known clusters: {names}.")

@@ -19,13 +19,13 @@ import logging
 from abc import abstractmethod
 from collections.abc import Collection, Mapping
 from pathlib import Path
-from typing import ClassVar, Generic
+from typing import ClassVar
 
 from aurora_lab.common.home_layout import list_resource_folders
 from aurora_lab.emulator.controlplane.controllers.failures import describe_failure
+from aurora_lab.emulator.controlplane.schema.documents import ClusterSnapshot, InstanceSnapshot
 from aurora_lab.emulator.controlplane.snapshots import (
     IN_PROGRESS_STATUSES,
-    S,
     SnapshotKind,
     delete_snapshot_document,
 )
@@ -46,7 +46,7 @@ RETRY_LIMIT_SECONDS = 120.0
 """How long a failing snapshot is retried before its status becomes `failed`."""
 
 
-class BaseSnapshotController(ReconcilingComponent, Generic[S]):
+class BaseSnapshotController[S: (ClusterSnapshot, InstanceSnapshot)](ReconcilingComponent):
     """The only thread that creates and removes the images of one kind of snapshot."""
 
     kind: SnapshotKind[S]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from operator import itemgetter
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.api.errors import (
     AwsError,
@@ -37,8 +37,6 @@ from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.validation import validate_choice
 from aurora_lab.emulator.controlplane.store import Document, Kind
 
-S = TypeVar("S", ClusterSnapshot, InstanceSnapshot)
-
 MAX_SHARED_ACCOUNTS = 20
 """The number of accounts that a snapshot may be shared with (FACTS 11.6)."""
 SNAPSHOT_TYPES = ("automated", "manual", "shared", "public", "awsbackup")
@@ -46,7 +44,7 @@ IN_PROGRESS_STATUSES = ("creating", "copying")
 
 
 @dataclass(frozen=True, slots=True)
-class SnapshotKind(Generic[S]):
+class SnapshotKind[S: (ClusterSnapshot, InstanceSnapshot)]:
     """The names and messages that differ between cluster snapshots and RDS instance snapshots.
 
     The messages are AWS's, with `{name}` for the snapshot's identifier.
@@ -116,7 +114,9 @@ INSTANCE_SNAPSHOT_KIND: Final = SnapshotKind(
 )
 
 
-def require_snapshot(region: RegionState, kind: SnapshotKind[S], identifier: str) -> S:
+def require_snapshot[S: (ClusterSnapshot, InstanceSnapshot)](
+    region: RegionState, kind: SnapshotKind[S], identifier: str
+) -> S:
     """Return the snapshot with this identifier or ARN, or raise its kind's not-found error."""
     snapshot = region.store.get(kind.store_kind, resolve_resource_name(region, kind.arn_kind, identifier))
     if snapshot is None:
@@ -124,7 +124,7 @@ def require_snapshot(region: RegionState, kind: SnapshotKind[S], identifier: str
     return snapshot
 
 
-def store_new_snapshot(
+def store_new_snapshot[S: (ClusterSnapshot, InstanceSnapshot)](
     region: RegionState,
     kind: SnapshotKind[S],
     snapshot: S,
@@ -151,30 +151,38 @@ def store_new_snapshot(
     store_initial_tags(region, kind.arn(snapshot), tags)
 
 
-def require_snapshot_status(kind: SnapshotKind[S], snapshot: S, *statuses: str) -> None:
+def require_snapshot_status[S: (ClusterSnapshot, InstanceSnapshot)](
+    kind: SnapshotKind[S], snapshot: S, *statuses: str
+) -> None:
     if snapshot["Status"] not in statuses:
         raise kind.invalid_state_error(
             f"The snapshot {kind.name(snapshot)} is in {snapshot['Status']} state: it must be {statuses[0]}."
         )
 
 
-def require_available_snapshot(region: RegionState, kind: SnapshotKind[S], identifier: str) -> S:
+def require_available_snapshot[S: (ClusterSnapshot, InstanceSnapshot)](
+    region: RegionState, kind: SnapshotKind[S], identifier: str
+) -> S:
     snapshot = require_snapshot(region, kind, identifier)
     require_snapshot_status(kind, snapshot, "available")
     return snapshot
 
 
-def delete_snapshot_document(region: RegionState, kind: SnapshotKind[S], snapshot: S) -> None:
+def delete_snapshot_document[S: (ClusterSnapshot, InstanceSnapshot)](
+    region: RegionState, kind: SnapshotKind[S], snapshot: S
+) -> None:
     with region.store.transaction():
         region.store.delete(kind.store_kind, kind.name(snapshot))
         region.store.delete(TAGS, kind.arn(snapshot))
 
 
-def format_snapshot(region: RegionState, kind: SnapshotKind[S], snapshot: S) -> Document:
+def format_snapshot[S: (ClusterSnapshot, InstanceSnapshot)](
+    region: RegionState, kind: SnapshotKind[S], snapshot: S
+) -> Document:
     return {**public_fields(snapshot), "TagList": list_tags(region, kind.arn(snapshot))}
 
 
-def describe_snapshots(
+def describe_snapshots[S: (ClusterSnapshot, InstanceSnapshot)](
     region: RegionState,
     kind: SnapshotKind[S],
     *,
@@ -217,7 +225,7 @@ def describe_snapshots(
     return hold_waiter(region, find_matches, lambda item: item["Status"] not in IN_PROGRESS_STATUSES)
 
 
-def _common_filters(kind: SnapshotKind[S]) -> FilterGetters[S]:
+def _common_filters[S: (ClusterSnapshot, InstanceSnapshot)](kind: SnapshotKind[S]) -> FilterGetters[S]:
     def owner(item: S) -> list[str]:
         name = str(item.get(f"{kind.owner_api_prefix}Identifier"))
         return [name, f"{kind.arn(item).split(f':{kind.arn_kind}:')[0]}:{kind.owner_arn_kind}:{name}"]
@@ -230,20 +238,22 @@ def _common_filters(kind: SnapshotKind[S]) -> FilterGetters[S]:
     }
 
 
-def _has_snapshot_type(snapshot: S, snapshot_type: str) -> bool:
+def _has_snapshot_type[S: (ClusterSnapshot, InstanceSnapshot)](snapshot: S, snapshot_type: str) -> bool:
     """Return whether a snapshot is listed under this type. A manual snapshot may also be public."""
     if snapshot_type == "public":
         return "all" in snapshot["_lab"]["shared_with"]
     return snapshot["SnapshotType"] == snapshot_type
 
 
-def format_snapshot_attributes(kind: SnapshotKind[S], snapshot: S) -> Document:
+def format_snapshot_attributes[S: (ClusterSnapshot, InstanceSnapshot)](
+    kind: SnapshotKind[S], snapshot: S
+) -> Document:
     shared = {"AttributeName": "restore", "AttributeValues": list(snapshot["_lab"]["shared_with"])}
     result = {f"{kind.api_prefix}Identifier": kind.name(snapshot), f"{kind.api_prefix}Attributes": [shared]}
     return {f"{kind.api_prefix}AttributesResult": result}
 
 
-def modify_snapshot_sharing(
+def modify_snapshot_sharing[S: (ClusterSnapshot, InstanceSnapshot)](
     region: RegionState,
     kind: SnapshotKind[S],
     identifier: str,

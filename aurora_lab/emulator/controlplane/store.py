@@ -17,11 +17,9 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from contextlib import contextmanager
 from contextvars import ContextVar
 from pathlib import Path
-from typing import Any, Generic, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 from aurora_lab.common.type_aliases import Document as Document  # noqa: PLC0414 - re-exported
-
-T = TypeVar("T")
 
 WriteHook = Callable[[str, Any], None]
 """Receives a document's id and its new content, or None if it was deleted."""
@@ -46,7 +44,7 @@ CREATE TABLE IF NOT EXISTS event (
 """
 
 
-class Kind(str, Generic[T]):
+class Kind[T](str):
     """The name of a kind of document. The type parameter tells the type checker the document's fields."""
 
 
@@ -177,7 +175,7 @@ class Store:
         with self._lock:
             return self._db.total_changes
 
-    def view(self, kind: Kind[T]) -> Mapping[str, T]:
+    def view[T](self, kind: Kind[T]) -> Mapping[str, T]:
         """Return all documents of a kind by id, read-only. Changing one raises TypeError.
 
         The same mapping and document objects are returned until they change, so comparing with `is` detects changes.
@@ -185,7 +183,7 @@ class Store:
         cached = self._cached_view(kind)
         return cached if cached is not None else self._load_view(kind)
 
-    def group_by(self, kind: Kind[T], field: str) -> Mapping[Any, list[T]]:
+    def group_by[T](self, kind: Kind[T], field: str) -> Mapping[Any, list[T]]:
         """Return a kind's documents grouped by a field's value, read-only. Cached until the next change."""
         view: DocumentView = self.view(kind)
         cached = self._groups.get((kind, field))
@@ -210,14 +208,14 @@ class Store:
                 views[kind] = {name: frozen_copy(json.loads(text)) for name, text in rows}
             return views[kind]
 
-    def get(self, kind: Kind[T], id: str) -> T | None:
+    def get[T](self, kind: Kind[T], id: str) -> T | None:
         """Return a mutable copy of the document, or None. Call `put` to store changes to it."""
         if (view := self._cached_view(kind)) is not None:
             document: T | None = mutable_copy(view.get(id))
             return document
         return self.get_uncached(kind, id)
 
-    def get_uncached(self, kind: Kind[T], id: str) -> T | None:
+    def get_uncached[T](self, kind: Kind[T], id: str) -> T | None:
         """Read the document from the file, so that changes by other processes are visible."""
         with self._lock:
             row = self._db.execute(
@@ -225,7 +223,7 @@ class Store:
             ).fetchone()
         return json.loads(row[0]) if row else None
 
-    def all(self, kind: Kind[T]) -> list[T]:
+    def all[T](self, kind: Kind[T]) -> list[T]:
         """Return mutable copies of all documents of a kind, ordered by id."""
         if (view := self._cached_view(kind)) is not None:
             return [mutable_copy(document) for document in view.values()]
@@ -246,7 +244,7 @@ class Store:
         """
         self._commit_listener = listener
 
-    def put(self, kind: Kind[T], id: str, document: T) -> None:
+    def put[T](self, kind: Kind[T], id: str, document: T) -> None:
         """Insert or replace a document."""
         text = json.dumps(document)
         with self.transaction():

@@ -110,7 +110,7 @@ class ClusterServers(ABC):
             started_at = monotonic()
             try:
                 limits = start_server(parameters)
-            except (IpcLimitError, ResourceUnavailableError):
+            except IpcLimitError, ResourceUnavailableError:
                 raise  # It may start later, with all its parameters.
             except ServerStartError as error:
                 if UNAVAILABLE_RESOURCE.search(str(error)):

@@ -10,14 +10,11 @@ from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from functools import cache
 from time import monotonic
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from aurora_lab.common.cancellation import cancellation_check, raise_if_cancelled
 from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError, not_responding_error
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
-
-RV = TypeVar("RV")
-ConnectionT = TypeVar("ConnectionT")
 
 ADMIN_USER = "rdsadmin"
 ADMIN_DATABASE = "rdsadmin"
@@ -42,7 +39,9 @@ class AdminConnection(_Connection):
 
     seconds = STATEMENT_TIMEOUT_SECONDS
 
-    def wait(self, gen: Generator[int, int, RV], interval: float = 0.1, timeout: float | None = None) -> RV:
+    def wait[RV](
+        self, gen: Generator[int, int, RV], interval: float = 0.1, timeout: float | None = None
+    ) -> RV:
         """Run psycopg's wait generator, and raise psycopg.OperationalError on timeout."""
         deadline = monotonic() + (self.seconds if timeout is None else timeout)
         try:
@@ -111,7 +110,7 @@ def connect(
     return connection
 
 
-class SessionCache(ABC, Generic[ConnectionT]):
+class SessionCache[ConnectionT](ABC):
     """Keeps one connection to each instance, and reconnects when it is lost. Thread-safe."""
 
     def __init__(self, resolve_address: Callable[[str], Address | None], password: str) -> None:

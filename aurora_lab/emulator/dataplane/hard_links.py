@@ -28,7 +28,7 @@ def link_or_copy(source: Path, target: Path) -> None:
     """Create a hard link or, if the file system refuses, a copy."""
     try:
         os.link(source, target)
-    except (FileNotFoundError, FileExistsError):
+    except FileNotFoundError, FileExistsError:
         raise
     except OSError:
         # File systems refuse hard links with different error codes, so catch them all. If the error has another

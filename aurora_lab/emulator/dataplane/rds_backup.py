@@ -179,7 +179,7 @@ class RdsWalArchiver:
     def _detect_bulk_load(self, server: str) -> bool:
         previous_lsn = self._last_polled_lsn
         ((_, self._last_polled_lsn),) = self._plane.servers.sessions.query(server, _CURRENT_LSN_SQL)
-        return self._last_polled_lsn - previous_lsn > BULK_LOAD_BYTES
+        return int(self._last_polled_lsn) - previous_lsn > BULK_LOAD_BYTES
 
     def _wal_bytes_since_base(self) -> int:
         return self.archive.archived_bytes(self.archive.manifest().bases[-1].end_log)

@@ -221,7 +221,7 @@ class CertificateAuthority:
                 and record["names"] == list(self.server_names())
                 and self._now() in period
             )
-        except (OSError, ValueError, KeyError, TypeError):
+        except OSError, ValueError, KeyError, TypeError:
             return False
 
     def _record_verified(self, period: UsablePeriod) -> None:
@@ -242,7 +242,7 @@ class CertificateAuthority:
         try:
             pair = signing.CertificatePair(certificate.read_bytes(), key.read_bytes())
             info = signing.inspect_certificate(pair, self.ca_file.read_bytes())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return NEVER_USABLE
         return _usable_period(info) if names <= info.names else NEVER_USABLE
 

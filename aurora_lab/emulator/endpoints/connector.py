@@ -152,7 +152,7 @@ class Connector:
                 await self._send_refusal(client, hello, error)
         except _BlackholedError:
             return True
-        except (_ClientDisconnectedError, OSError):
+        except _ClientDisconnectedError, OSError:
             pass
         return False
 

@@ -206,5 +206,5 @@ class ContainerServer:
 def _is_pid_alive(pid: int) -> bool:
     try:
         return processes.is_alive(psutil.Process(pid))
-    except (psutil.Error, ValueError):
+    except psutil.Error, ValueError:
         return False

@@ -125,7 +125,7 @@ def stored_bytes(folder: Path) -> int:
 def _format_bar(title: str, folder: Path, temporary: Path) -> str:
     try:
         sizes = json.loads((folder / MANIFEST_FILE).read_text(encoding="utf-8"))
-    except (OSError, ValueError):  # the child is reading an index, or is pip or uv
+    except OSError, ValueError:  # the child is reading an index, or is pip or uv
         received = stored_bytes(temporary)
         total = 0
     else:

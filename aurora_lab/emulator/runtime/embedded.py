@@ -244,7 +244,7 @@ class EmbeddedRuntime(files.ServerFiles):
             try:
                 if timeout.expired(server.recovery_progress):
                     raise ServerStartError(startup_timeout_message(spec, seconds))
-            except (ServerStartError, Cancelled):
+            except ServerStartError, Cancelled:
                 server.kill()  # Without a pid file yet, nobody else would find it.
                 raise
             time.sleep(POLL_SECONDS)

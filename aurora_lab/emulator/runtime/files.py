@@ -38,7 +38,7 @@ second per GB.
 """
 _MAX_OPEN_FILES = 64
 _FICLONE = 0x40049409
-"""Linux's ioctl for a reflink. Python's `fcntl` only defines it from version 3.12."""
+"""Linux's ioctl for a reflink. `fcntl` lacks it if Python was built with an old kernel's headers."""
 
 
 class PopenUserOptions(TypedDict, total=False):
@@ -60,7 +60,7 @@ def _setpriv_prefix(uid: int, gid: int) -> tuple[str, ...]:
     prefix = (program, f"--reuid={uid}", f"--regid={gid}", "--clear-groups", "--")
     try:
         result = subprocess.run([*prefix, "true"], capture_output=True, timeout=10, check=False)
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return ()
     return prefix if result.returncode == 0 else ()
 

@@ -31,7 +31,7 @@ _import_lock = threading.RLock()
 
 
 class _LazyModule:
-    """A proxy for a module. `importlib.util.LazyLoader` isn't thread-safe before Python 3.12."""
+    """A proxy for a module. Unlike a `lazy import`, it takes `_import_lock`."""
 
     def __init__(self, name: str) -> None:
         self._name = name

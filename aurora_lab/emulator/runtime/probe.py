@@ -28,7 +28,7 @@ def accepts_connections(host: str, port: int, seconds: float = 1.0) -> bool:
             connection.sendall(packet)
             kind, length = struct.unpack("!ci", response.read(5))
             body = response.read(max(0, length - 4))
-    except (OSError, struct.error):
+    except OSError, struct.error:
         return False
     if len(body) < length - 4:
         return False

@@ -57,7 +57,7 @@ def read_pid_file(data: Path) -> PidFile | None:
             port=int(lines[3]),
             status=lines[7].strip() if len(lines) > 7 else "",
         )
-    except (OSError, ValueError, IndexError):
+    except OSError, ValueError, IndexError:
         return None
 
 
@@ -94,7 +94,7 @@ def _read_state_and_start_time(pid: int) -> tuple[bool, str]:
             fields = file.read().rpartition(b")")[2].split()
         # The state is only the main thread's. Sockets and locks stay open until the last thread has exited.
         return fields[0] in b"ZXx" and int(fields[17]) <= 1, fields[19].decode()
-    except (OSError, IndexError):
+    except OSError, IndexError:
         return False, ""
 
 
@@ -121,7 +121,7 @@ def read_command_line(process: psutil.Process) -> list[str]:
     """Return the command line, or an empty list if the process has exited or belongs to another user."""
     try:
         return process.cmdline()
-    except (psutil.Error, OSError):
+    except psutil.Error, OSError:
         return []
 
 
@@ -422,5 +422,5 @@ def boot_id() -> str:
                 command, capture_output=True, text=True, timeout=5, check=True
             ).stdout.strip()
         return LINUX_BOOT_ID_FILE.read_text(encoding="ascii").strip()
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return ""

@@ -75,7 +75,6 @@ def _download_headers(major: int, folder: Path) -> Path:
     if hashlib.sha256(archive.read_bytes()).hexdigest() != checksum:
         raise RuntimeUnavailableError(f"{archive.name} of {package} doesn't have the pinned SHA-256")
     with tarfile.open(archive) as tar:
-        tar.extraction_filter = getattr(tarfile, "data_filter", None)  # missing in Python 3.11.3
         tar.extractall(target, [member for member in tar if "/include/server/" in member.name])
     return next(target.glob("*/include/server"))
 

@@ -79,6 +79,6 @@ def _command_fails(command: Sequence[str], uid: int | None = None) -> bool:
         result = subprocess.run(
             command, user=uid, cwd="/", stdin=subprocess.DEVNULL, capture_output=True, timeout=30, check=False
         )
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return True
     return result.returncode != 0

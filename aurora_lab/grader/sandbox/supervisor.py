@@ -143,7 +143,7 @@ def exceeds_file_limits(folders: list[str], limits: dict[str, Any]) -> bool:
                         return True
                     if entry.is_dir(follow_symlinks=False):
                         unvisited.append(entry.path)
-        except (FileNotFoundError, NotADirectoryError, PermissionError):
+        except FileNotFoundError, NotADirectoryError, PermissionError:
             continue
         except OSError:  # a path too long for this system
             return True
@@ -355,7 +355,7 @@ def _descendant_pids(root: int) -> list[int]:
         try:
             with open(f"/proc/{pid}/stat", "rb") as file:
                 children.setdefault(int(file.read().rpartition(b")")[2].split()[1]), []).append(pid)
-        except (OSError, ValueError, IndexError):
+        except OSError, ValueError, IndexError:
             continue
     descendants = []
     generation = [root]
@@ -371,7 +371,7 @@ def _private_memory_bytes(pid: int) -> int:
         with open(f"/proc/{pid}/statm", "rb") as file:
             fields = file.read().split()
         return (int(fields[1]) - int(fields[2])) * resource.getpagesize()
-    except (OSError, ValueError, IndexError):
+    except OSError, ValueError, IndexError:
         if os.path.exists("/proc/self"):  # the process has ended
             return 0
         return sum(kilobytes * 1024 for _, kilobytes in _query_ps("rss", "-p", str(pid)))
@@ -383,7 +383,7 @@ def _proportional_memory_bytes(pid: int) -> int:
         with open(f"/proc/{pid}/smaps_rollup", "rb") as file:
             pss_line = next(line for line in file if line.startswith(b"Pss:"))
         return int(pss_line.split()[1]) * 1024
-    except (OSError, ValueError, IndexError, StopIteration):
+    except OSError, ValueError, IndexError, StopIteration:
         return 0 if os.path.exists("/proc/self") else _private_memory_bytes(pid)
 
 

@@ -315,7 +315,7 @@ def _detect_kind(name: Path, open_file: Callable[[], IO[bytes]]) -> str:
             if not is_json and suffix not in (TEXT, *GENERIC_SUFFIXES):
                 return ""
             content = (head + file.read(MAX_NOTEBOOK_BYTES)).replace(b"\0", b"")  # it may be UTF-16
-    except (OSError, BadZipFile, EOFError, NotImplementedError, zlib.error):
+    except OSError, BadZipFile, EOFError, NotImplementedError, zlib.error:
         return ""
     if is_json:
         # Accept a truncated notebook, which lacks its last keys, so that the learner is told about it.

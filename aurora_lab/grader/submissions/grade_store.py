@@ -55,7 +55,7 @@ def _course_digest(lesson: str) -> bytes:
         for folder in (course.lessons, course.solutions):
             files += [*folder.glob(f"{lesson}_*"), *list_archive_files(folder, lesson)]
         return hashlib.sha256(b"".join(file.read_bytes() for file in sorted(files))).digest()
-    except (CourseError, OSError):
+    except CourseError, OSError:
         return b""
 
 

@@ -328,6 +328,6 @@ def _detect_decimal_mark(roster: Roster) -> str:
 def _read_entered_marks(path: Path) -> EnteredMarks:
     try:
         entered: EnteredMarks = json.loads(path.read_text(encoding="utf-8"))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return {}
     return entered

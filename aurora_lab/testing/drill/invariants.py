@@ -230,7 +230,10 @@ def _describe_condition(connection: Any, query: str, value: object) -> str:
 
 
 def _quote_rows(names: Sequence[str], rows: Sequence[Any]) -> str:
-    quoted = [f"({', '.join(map('{} = {!s:.80}'.format, names, row))})" for row in rows[:MAX_QUOTED_ROWS]]
+    quoted = [
+        f"({', '.join(map('{} = {!s:.80}'.format, names, row, strict=True))})"
+        for row in rows[:MAX_QUOTED_ROWS]
+    ]
     return (", ".join(quoted) or "no row") + (" and more" if len(rows) > MAX_QUOTED_ROWS else "")
 
 

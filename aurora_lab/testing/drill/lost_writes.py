@@ -51,7 +51,7 @@ class LostWriteDetector:
         for table, keys in keys_by_table.items():
             try:
                 lost += [f"{table} {key}" for key in self._missing_keys(table, list(keys))]
-            except (LookupError, client.RegionError, psycopg.Error):
+            except LookupError, client.RegionError, psycopg.Error:
                 unchecked.append(table)  # A very large table may take too long to read.
         self.records_pruned = False
         return lost, unchecked

@@ -58,7 +58,7 @@ class Workload:
             eventually(
                 lambda: f"{name}-3" not in self.region.describe_instances(name), "the instance is deleted"
             )
-        except (ClientError, BotoCoreError, ResponseParserError, OSError, AssertionError):
+        except ClientError, BotoCoreError, ResponseParserError, OSError, AssertionError:
             pass  # The region was killed. Only the steps acknowledged so far are checked.
 
 

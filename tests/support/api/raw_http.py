@@ -34,7 +34,7 @@ def send_raw(host: str, port: int, request: RawRequest, seconds: float = RESPONS
                 connection.shutdown(socket.SHUT_WR)
             while chunk := connection.recv(65536):
                 response += chunk
-        except (ConnectionResetError, BrokenPipeError):
+        except ConnectionResetError, BrokenPipeError:
             pass  # the server closed before reading the whole request; keep what it has sent
     return response
 
@@ -57,7 +57,7 @@ def find_response_problem(request: RawRequest, data: bytes) -> str | None:
         return "no answer" if request.is_complete else None
     try:
         status, _, body = parse_response(data)
-    except (ValueError, IndexError):
+    except ValueError, IndexError:
         return f"not HTTP: {data[:80]!r}"
     if request.is_head or request.data.startswith(b"HEAD"):
         return None if status < 500 else f"HTTP {status}"

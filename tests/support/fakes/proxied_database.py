@@ -142,7 +142,7 @@ class Client:
         while True:
             try:
                 kind, body = self.channel.read_message()
-            except (ClosedError, ConnectionResetError):
+            except ClosedError, ConnectionResetError:
                 return [*responses, "closed"]
             if kind == b"E":
                 self.last_error = parse_error_fields(body)

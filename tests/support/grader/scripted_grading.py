@@ -61,7 +61,7 @@ class FakeKernel:
         }
         try:
             exec("" if is_restore else source, self._variables)
-        except (Empty, KernelDiedError, OutputLimitError):
+        except Empty, KernelDiedError, OutputLimitError:
             raise
         except Exception as error:
             self.reply = {"ename": type(error).__name__, "evalue": str(error)}
@@ -153,7 +153,7 @@ class ScriptedGrading:
                     item.runtest()
                 except pytest.skip.Exception:
                     continue
-                except (ExerciseFailedError, GraderFailedError):
+                except ExerciseFailedError, GraderFailedError:
                     self.failures[item.name] = item.repr_failure(pytest.ExceptionInfo.from_current())
         finally:
             notebook.teardown()

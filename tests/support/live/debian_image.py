@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 import os
+import platform
 import re
 import subprocess
 import sys
@@ -12,7 +13,8 @@ from pathlib import Path
 
 from support.commands import run_command
 
-IMAGE_NAME = "aurora-lab/base-of-tests:apt"
+IMAGE_NAME = f"aurora-lab/base-of-tests:python-{platform.python_version()}"
+PYTHON_FOLDER = Path(sys.base_prefix).resolve()
 EXTRA_PACKAGES = ("python3-venv", "ca-certificates", "tzdata", "passwd", "libc-bin", "apt", "mawk")
 """Packages that the image has in addition to Debian's essential ones."""
 GENERATED_FILES = ("/etc/ssl/certs/ca-certificates.crt", "/usr/bin/awk", "/etc/alternatives/awk")
@@ -42,6 +44,8 @@ def ensure_base_image() -> str:
             for path in sorted(_package_files(packages) | config_files):
                 archive.add(path, recursive=False)
             _add_package_database(archive, packages)
+            if Path("/usr") != PYTHON_FOLDER:
+                _add_own_python(archive)
             for name in ("passwd", "group"):
                 archive.add(BASE_PASSWD_FOLDER / f"{name}.master", f"/etc/{name}")
             for name in ROOT_SYMLINKS:
@@ -49,6 +53,15 @@ def ensure_base_image() -> str:
                     archive.add(f"/{name}")
     assert process.returncode == 0
     return IMAGE_NAME
+
+
+def _add_own_python(archive: tarfile.TarFile) -> None:
+    """Make the Python that runs the tests the image's `python3`, because Debian's may be too old for the lab."""
+    archive.add(PYTHON_FOLDER, filter=lambda entry: None if "site-packages/" in entry.name else entry)
+    link = tarfile.TarInfo("usr/local/bin/python3")
+    link.type = tarfile.SYMTYPE
+    link.linkname = str(Path(sys.executable).resolve())
+    archive.addfile(link)
 
 
 def _add_package_database(archive: tarfile.TarFile, packages: set[str]) -> None:

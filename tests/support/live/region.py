@@ -205,7 +205,7 @@ class LocalRegion:
         def try_query() -> list[tuple[object, ...]] | None:
             try:
                 return self.query(host, sql)
-            except (psycopg.OperationalError, psycopg.errors.ReadOnlySqlTransaction):
+            except psycopg.OperationalError, psycopg.errors.ReadOnlySqlTransaction:
                 return None
 
         return eventually(try_query, f"{host} answers") or []

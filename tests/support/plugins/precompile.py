@@ -22,5 +22,5 @@ def import_worker_files(files: Sequence[Path], worker_index: int, worker_count: 
         module = ".".join(file.relative_to(TESTS_FOLDER).with_suffix("").parts)
         try:
             importlib.import_module(module)
-        except (Exception, pytest.skip.Exception):
+        except Exception, pytest.skip.Exception:
             sys.modules.pop(module, None)

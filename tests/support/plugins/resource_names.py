@@ -33,7 +33,7 @@ def find_undeclared(lesson: Lesson, names: Iterable[str]) -> set[str]:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
+def pytest_runtest_call(item: pytest.Item) -> Generator[None]:
     yield
     if isinstance(item, ExerciseItem):
         request = {"action": "claim", "lesson": item.exercise.lesson, "names": ["*"], "adopted": []}

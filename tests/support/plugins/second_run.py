@@ -17,7 +17,7 @@ OUTPUT_VARIABLE = "AURORA_LAB_TEST_SECOND_RUNS"
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
+def pytest_runtest_call(item: pytest.Item) -> Generator[None]:
     yield
     if not isinstance(item, ExerciseItem):
         return

@@ -60,9 +60,8 @@ def open_release_home(release: str) -> Iterator[LocalRegion]:
     region = LocalRegion(folder / "home")
     try:
         with tarfile.open(archive_path) as archive:
-            # Debian 12's Python 3.11.2 has no extraction filters, and the default filter of 3.14 changes owners.
-            trust = {"filter": "fully_trusted"} if hasattr(tarfile, "fully_trusted_filter") else {}
-            archive.extractall(folder, numeric_owner=True, **trust)
+            # The default filter changes owners.
+            archive.extractall(folder, numeric_owner=True, filter="fully_trusted")
         # Make the home's template look outdated, as it is after most updates.
         for template in list((region.home.data / "template").glob("*-*")):
             outdated_name = re.sub(r"\.\d+-[0-9a-f]{12}", ".0-0123456789ab", template.name)

@@ -52,8 +52,7 @@ def _delete_attributes(module: types.ModuleType, names: str) -> None:
 
 for patched_module, names in LINUX_ONLY_NAMES.items():
     _delete_attributes(patched_module, names)
-if hasattr(os, "process_cpu_count"):  # Python 3.13 chose the Linux version when it imported `os`.
-    os.process_cpu_count = os.cpu_count
+os.process_cpu_count = os.cpu_count  # Python chose the Linux version when it imported `os`.
 # Import `socket` only now, because it checks at import time which selectors exist.
 socket = importlib.import_module("socket")
 

@@ -24,7 +24,7 @@ def plan_correction(
     try:
         before = ast.parse(old).body
         after = ast.parse(new).body
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return None
     edited = [item for item, other in zip(after, before, strict=False) if ast.dump(item) != ast.dump(other)]
     if not edited or list(map(assigned_names, before)) != list(map(assigned_names, after)):

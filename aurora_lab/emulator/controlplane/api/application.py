@@ -12,7 +12,7 @@ import uuid
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING, Protocol, TypeVar
+from typing import TYPE_CHECKING, Protocol
 
 from aurora_lab.common.home import LESSON_APP_ID_PREFIX
 from aurora_lab.emulator.controlplane.api.access_control import (
@@ -53,7 +53,6 @@ if TYPE_CHECKING:
 log = logging.getLogger(__name__)
 
 
-V = TypeVar("V")
 ErrorSerializer = Callable[[AwsError], HttpResponse]
 RegionLookup = Callable[[str], "ApiApplication | None"]
 """Returns the application of another AWS Region by name, or None if there is none."""
@@ -77,7 +76,7 @@ class FallbackServices(Protocol):
         """Handle a request. Raise AwsError."""
 
 
-class LazyServiceMap(Mapping[str, V]):
+class LazyServiceMap[V](Mapping[str, V]):
     """A mapping by service name that creates each value on first access. Thread-safe."""
 
     def __init__(self, services: Collection[str], factory: Callable[[str], V]) -> None:

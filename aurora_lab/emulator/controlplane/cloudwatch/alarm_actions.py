@@ -114,7 +114,7 @@ class AlarmActions(Actions):
     ) -> None:
         try:
             json.loads(StateReasonData or "null")
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             raise aws_error(
                 "InvalidFormatFault", "The parameter StateReasonData must be JSON.", SERVICE
             ) from None

@@ -107,5 +107,5 @@ def _format_failures(missing_rules: Sequence[str]) -> Document:
 def _is_json_object(text: str) -> bool:
     try:
         return isinstance(json.loads(text), dict)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return False

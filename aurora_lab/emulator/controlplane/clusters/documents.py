@@ -41,7 +41,7 @@ from aurora_lab.emulator.controlplane.state.common import (
     public_fields,
     require_resource,
 )
-from aurora_lab.emulator.controlplane.state.databases import D, resource_name
+from aurora_lab.emulator.controlplane.state.databases import resource_name
 from aurora_lab.emulator.controlplane.state.global_databases import find_global_database
 from aurora_lab.emulator.controlplane.state.identity import random_id
 from aurora_lab.emulator.controlplane.state.kms_keys import default_kms_key_arn
@@ -274,7 +274,7 @@ def get_instance(region: RegionState, identifier: str) -> Instance:
     return require_resource(region, INSTANCE, "db", identifier)
 
 
-def describe_databases(
+def describe_databases[D: (Cluster, Instance)](
     region: RegionState,
     kind: Kind[D],
     identifier: str | None,

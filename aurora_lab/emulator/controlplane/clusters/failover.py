@@ -142,7 +142,7 @@ def promote_replica(controller: ClusterController, cluster: Cluster) -> bool:
             )
         except NoReadQuorumError:
             raise  # Another target wouldn't help. The controller reports the error and retries.
-        except (ClusterError, ServerStartError, ToolError):
+        except ClusterError, ServerStartError, ToolError:
             log.exception("promoting %s failed", record["target"])
             return _try_next_target(controller, cluster)
         controller.failover_recorder.record("promoted", record["target"])
@@ -178,7 +178,7 @@ def _start_paused_instances(
                     controller.instance_spec(cluster, target), controller.instance_spec(cluster, old_writer)
                 )
             controller.watch_server(resource_id)
-    except (ClusterError, ServerStartError, ToolError):
+    except ClusterError, ServerStartError, ToolError:
         log.exception("could not start the paused instances; the failover continues without them")
 
 
@@ -233,7 +233,7 @@ def _repoint_readers(controller: ClusterController, cluster: Cluster, writer: In
     for reader in (spec for spec in readers if spec.name not in repointed):
         try:
             controller.plane.repoint_reader(reader, writer_spec)
-        except (ClusterError, ServerStartError, ToolError):
+        except ClusterError, ServerStartError, ToolError:
             # A reader that can't replicate must not delay the failover. Its own step rebuilds it later.
             log.exception("could not repoint reader %s to the new writer", reader.identifier)
             controller.set_serving(reader.resource_id, False)

@@ -166,7 +166,7 @@ def require_unused_instance_identifier(region: RegionState, identifier: str, cur
 
 def format_instance(region: RegionState, instance: Instance) -> Document:
     """Return an Aurora or RDS instance as the API's DBInstance structure."""
-    response = public_fields(instance) | {"DBInstanceStatus": displayed_status(region, instance)}
+    response: Document = public_fields(instance) | {"DBInstanceStatus": displayed_status(region, instance)}
     if instance["DBInstanceStatus"] == "creating":
         # AWS omits the endpoint until it exists.
         response.pop("Endpoint", None)

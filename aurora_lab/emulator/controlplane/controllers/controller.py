@@ -19,7 +19,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 from time import monotonic
-from typing import Any, Generic, TypeVar, Unpack
+from typing import Any, Unpack
 
 from aurora_lab.common.cancellation import Cancelled, cancellable
 from aurora_lab.common.timeouts import wait_until
@@ -68,9 +68,6 @@ UNRESPONSIVE_LAB_SECONDS = 30.0
 CANCEL_TIMEOUT_SECONDS = 2.0
 """How long one pass waits for a background step that it has cancelled."""
 
-TargetT = TypeVar("TargetT")
-"""The resource that a controller manages: a cluster, or the instances of a replication group."""
-
 
 def complete_transition(document: Cluster | Instance, status: str = "available", **fields: Any) -> None:
     """Set the document's status and `fields` after a step. A `deleting` status is never overwritten."""
@@ -93,7 +90,7 @@ def complete_start(document: Cluster | Instance) -> None:
     document["_lab"].pop("recoverable_until", None)
 
 
-class Controller(threading.Thread, ABC, Generic[TargetT]):
+class Controller[TargetT](threading.Thread, ABC):
     """The thread that reconciles a cluster or a replication group.
 
     No other thread starts, stops, promotes or removes its servers.

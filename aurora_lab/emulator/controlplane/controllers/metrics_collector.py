@@ -21,7 +21,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from time import monotonic
-from typing import Final, TypeVar
+from typing import Final
 
 from aurora_lab.emulator.controlplane.parameters.effects import instance_host_spec
 from aurora_lab.emulator.controlplane.schema.documents import Cluster, Instance
@@ -32,8 +32,6 @@ from aurora_lab.emulator.controlplane.store import Document, Kind
 from aurora_lab.emulator.dataplane.types import Measurement
 from aurora_lab.models.billed_io import billed_write_ios
 from aurora_lab.models.serverless import VCPUS_PER_ACU
-
-N = TypeVar("N", int, float)
 
 BILLED_IO: Final = Kind[Document]("BilledIO")
 SAMPLE_INTERVAL_LAB_SECONDS = 60.0
@@ -194,7 +192,7 @@ def _cpu_usage(seconds: float, before: Measurement, measurement: Measurement) ->
     return CpuUsage(cpu / seconds if seconds else 0.0, seconds)
 
 
-def _counter_deltas(before: Sequence[N], now: Sequence[N]) -> list[N]:
+def _counter_deltas[N: (int, float)](before: Sequence[N], now: Sequence[N]) -> list[N]:
     """Return each counter's increase. If any has decreased, the server restarted, so return the full values."""
     was_reset = any(new < old for old, new in zip(before, now, strict=True))
     return list(now) if was_reset else [new - old for old, new in zip(before, now, strict=True)]

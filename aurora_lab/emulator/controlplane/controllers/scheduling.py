@@ -20,7 +20,6 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterator, Sequence
 from datetime import UTC, datetime
-from typing import TypeVar
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.api.long_polling import long_poll
@@ -42,8 +41,6 @@ from aurora_lab.emulator.controlplane.state.validation import (
     MINUTES_PER_WEEK,
     parse_maintenance_window,
 )
-
-T = TypeVar("T")
 
 STABLE_STATUSES = KEY_INACCESSIBLE_STATUSES | {"available", "stopped", "failed", "incompatible-restore"}
 MAX_SLEEP_SECONDS = 600.0
@@ -116,7 +113,7 @@ def seconds_until_window(window: str, now: datetime) -> float:
     return 1.0 if elapsed < length else (MINUTES_PER_WEEK - elapsed) * 60.0 - now.second
 
 
-def hold_waiter(
+def hold_waiter[T](
     region: RegionState, find_resources: Callable[[], list[T]], is_stable: Callable[[T], bool]
 ) -> list[T]:
     """Return the resources. An AWS waiter's call is held until all of them are stable, for at most 20 s.

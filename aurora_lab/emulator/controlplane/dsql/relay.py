@@ -106,7 +106,7 @@ class DsqlRelay(PostgresListener):
             self._sessions[cancel_key] = backend, session
         try:
             session.serve(lambda: connected_at + self._region.clock.to_real_seconds(MAX_CONNECTION_SECONDS))
-        except (ClosedError, OSError):
+        except ClosedError, OSError:
             raise
         except Exception:
             channel.send_fatal_error(RefusedError("XX000", INTERNAL_ERROR_MESSAGE))

@@ -15,6 +15,9 @@ _KMS_KEY_REASON = (
     f"its clusters always use the AWS owned key ({AWS_OWNED_KEY}), and their files are not encrypted"
 )
 _POLICY_REASON = "its clusters have no policies, and anyone with a token may connect"
+_PREVIEW_REASON = (
+    "versions and ephemeral clusters are previews on AWS. Leave the parameter out"  # FACTS 10.24
+)
 _METRICS_REASON = "it collects no metrics for individual queries"
 _dsql_rules = partial(RequestRules, service="dsql")
 CREATE_CLUSTER_RULES = _dsql_rules(
@@ -22,9 +25,12 @@ CREATE_CLUSTER_RULES = _dsql_rules(
     applied="source deletionProtectionEnabled tags clientToken multiRegionProperties recoveryPeriodInDays",
     refused={
         "kmsEncryptionKey": _KMS_KEY_REASON,
+        "earlyAccess": _PREVIEW_REASON,
+        "ephemeral": _PREVIEW_REASON,
         "policy": _POLICY_REASON,
         "bypassPolicyLockoutSafetyCheck": _POLICY_REASON,
         "metricGroups": _METRICS_REASON,
+        "versions": _PREVIEW_REASON,
     },
 )
 UPDATE_CLUSTER_RULES = _dsql_rules(
@@ -33,6 +39,7 @@ UPDATE_CLUSTER_RULES = _dsql_rules(
     refused={
         "kmsEncryptionKey": _KMS_KEY_REASON,
         "metricGroups": _METRICS_REASON,
+        "versions": _PREVIEW_REASON,
     },
 )
 ALL_RULES = (

@@ -320,7 +320,7 @@ def _drain_primary(controller: ClusterController, cluster: Cluster, global_datab
             FINAL_WAL_TIMEOUT_SECONDS + lag_seconds,
             0.02,
         )
-    except (ClusterError, ToolError):
+    except ClusterError, ToolError:
         log.exception("the switchover to %s failed", target_region.name)
         has_all_wal = False
     if not has_all_wal:

@@ -217,7 +217,7 @@ class LabApi:
             return 404, {"error": f"There is no {request.method} route {path}."}
         try:
             body = json.loads(request.body)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             body = None
         if not isinstance(body, dict):
             raise LabError("The body must be a JSON object.")

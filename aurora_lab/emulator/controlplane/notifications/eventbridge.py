@@ -182,7 +182,7 @@ def _value_at_path(path: str, event: Any) -> Any:
     for name, index in PATH_SEGMENT.findall(path):
         try:
             event = event[name] if name else event[int(index)]
-        except (KeyError, IndexError, TypeError):
+        except KeyError, IndexError, TypeError:
             return None
     return event
 

@@ -237,7 +237,7 @@ def _resolve_value(row: Mapping[str, Any], value: str, host: HostSpec) -> str | 
         return value
     try:
         number = float(evaluate_formula(value, host)) if is_formula(value) else float(value)
-    except (FormulaError, ValueError):
+    except FormulaError, ValueError:
         return None
     limit = LAB_MAXIMUMS.get(row["name"], float(row["max_val"]))
     number = min(max(number, float(row["min_val"])), limit, float(row["max_val"]))

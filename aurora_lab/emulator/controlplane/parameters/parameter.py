@@ -174,7 +174,7 @@ class Parameter:
 def _is_timezone(value: str) -> bool:
     try:
         ZoneInfo(value)
-    except (KeyError, ValueError, OSError):
+    except KeyError, ValueError, OSError:
         # UTC is valid even if the machine has no time zone data.
         return value == "UTC"
     return True

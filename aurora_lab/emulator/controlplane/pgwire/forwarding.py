@@ -34,7 +34,7 @@ class _Peer:
             return False
         try:
             chunk = self.connection.recv(RECV_BYTES)
-        except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
+        except BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError:
             return False
         self.closed = not chunk
         other.unsent += chunk
@@ -46,7 +46,7 @@ class _Peer:
             return False
         try:
             sent = self.connection.send(self.unsent)
-        except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
+        except BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError:
             return False
         del self.unsent[:sent]
         return sent > 0

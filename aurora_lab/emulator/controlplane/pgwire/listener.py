@@ -114,7 +114,7 @@ class PostgresListener(ABC):
                 if channel is not None:
                     with closing(channel.connection):
                         self._handle_startup(channel)
-        except (ClosedError, OSError, ValueError):
+        except ClosedError, OSError, ValueError:
             pass
         except Exception:
             log.exception("%s: unexpected error; the connection was closed", self._name)

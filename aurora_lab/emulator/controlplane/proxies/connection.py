@@ -108,7 +108,7 @@ class PooledConnection:
                 self.borrower.on_server_data(data)
             elif data:  # A server that sends unrequested data is unusable.
                 self._on_closed(self)
-        except (ClosedError, OSError):
+        except ClosedError, OSError:
             if self.borrower is not None:
                 self.borrower.on_server_closed()
             else:

@@ -131,7 +131,7 @@ class ProxySession:
             return
         try:
             data = self._client.receive()
-        except (ClosedError, OSError):
+        except ClosedError, OSError:
             self.close()
             return
         if data:
@@ -141,7 +141,7 @@ class ProxySession:
         """Process the client's data, and close the session if that fails."""
         try:
             self._process_messages(data)
-        except (ClosedError, ValueError):  # malformed message
+        except ClosedError, ValueError:  # malformed message
             self.close()
         except Exception:
             log.exception("a proxy session was closed after an internal error")

@@ -251,7 +251,7 @@ class LessonSavepoints:
                 continue
             try:
                 written = plane.find_writes(known, ignored_tables)
-            except (ClusterError, psycopg.Error):
+            except ClusterError, psycopg.Error:
                 written = [UNREADABLE_DATA]
             for what, name in written:
                 yield write_to(what, name)

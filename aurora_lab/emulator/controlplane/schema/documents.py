@@ -5,7 +5,7 @@ A document has AWS's fields, plus the emulator's private fields under `_lab`.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final, TypedDict
+from typing import Any, Final, TypedDict, TypeIs
 
 from aurora_lab.emulator.controlplane.schema.shapes import (
     DBCluster,
@@ -23,9 +23,6 @@ from aurora_lab.emulator.controlplane.schema.shapes import (
     Tag,
 )
 from aurora_lab.emulator.controlplane.store import Document, Kind, Store, mutable_copy
-
-if TYPE_CHECKING:
-    from typing_extensions import TypeIs
 
 _GlobalField = TypedDict("_GlobalField", {"global": Document}, total=False)
 """The cluster's role in a global database (`state/global_databases.py`)."""

@@ -506,6 +506,9 @@ class Endpoint(TypedDict, total=False):
     Port: int
     HostedZoneId: str
 
+class EphemeralDetails(TypedDict, total=False):
+    clusterWillBeDeletedAt: str
+
 class EventSubscription(TypedDict, total=False):
     CustomerAwsId: str
     CustSubscriptionId: str
@@ -540,6 +543,9 @@ class GetClusterOutput(TypedDict, total=False):
     creationProgressPercent: int
     statusReason: ClusterStatusReason
     metricGroups: list[MetricGroupResponse]
+    versions: list[VersionEntryResponse]
+    ephemeral: EphemeralDetails
+    earlyAccess: list[str]
 
 class GlobalCluster(TypedDict, total=False):
     GlobalClusterIdentifier: str
@@ -866,6 +872,12 @@ class UserAuthConfigInfo(TypedDict, total=False):
     SecretArn: str
     IAMAuth: str
     ClientPasswordAuthType: str
+
+class VersionEntryResponse(TypedDict, total=False):
+    version: str
+    action: str
+    status: str
+    statusReason: str
 
 class VpcSecurityGroupMembership(TypedDict, total=False):
     VpcSecurityGroupId: str

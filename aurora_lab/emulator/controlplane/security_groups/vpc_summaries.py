@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import importlib
 from collections.abc import Mapping
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.simple_resources.subnets import (
     DEFAULT_GROUP_NAME,
@@ -13,8 +13,6 @@ from aurora_lab.emulator.controlplane.simple_resources.subnets import (
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind
-
-T = TypeVar("T")
 
 VPC_RECORD: Final = Kind[Document]("ec2:Vpc")
 SUBNET_RECORD: Final = Kind[Document]("ec2:Subnet")
@@ -72,7 +70,7 @@ def store_summaries(
     region.publish_changes()
 
 
-def _keep_unrestored(
+def _keep_unrestored[T](
     region: RegionState, record_kind: Kind[Document], stored: Mapping[str, T], current: Mapping[str, T]
 ) -> dict[str, T]:
     """Return `current`, plus the entries of `stored` for resources that moto lacks although they have a record.

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.api.errors import (
     aws_error,
@@ -18,14 +18,12 @@ from aurora_lab.emulator.controlplane.store import Document, Kind, Store
 
 __all__ = ["invalid_parameter_combination", "invalid_parameter_value"]
 
-T = TypeVar("T")
-M = TypeVar("M", bound=Mapping[str, Any])
 AURORA_POSTGRESQL = "aurora-postgresql"
 ZONE_LETTERS = ("a", "b", "c")
 """Suffixes of a Region's Availability Zones. A volume's six copies span three zones (FACTS 1.2, 1.4)."""
 
 Filters = Sequence[Mapping[str, Any]]
-FilterGetters = Mapping[str, Callable[[T], Any]]
+type FilterGetters[T] = Mapping[str, Callable[[T], Any]]
 """Maps each supported filter's name to a function that returns a document's value for it."""
 IDENTIFIER_FILTERS: Final = {"db-cluster-id": "cluster", "db-instance-id": "db"}
 """The filters that accept an identifier or an ARN, and the resource type that such an ARN must have."""
@@ -71,7 +69,7 @@ def public_fields(document: Mapping[str, Any]) -> Document:
     return {key: value for key, value in document.items() if key != "_lab"}
 
 
-def require_document(store: Store, kind: Kind[T], name: str, fault_name: str, message: str) -> T:
+def require_document[T](store: Store, kind: Kind[T], name: str, fault_name: str, message: str) -> T:
     """Return the document of this kind and name, or raise the AWS error `fault_name`."""
     document = store.get(kind, name.lower())
     if document is None:
@@ -79,7 +77,7 @@ def require_document(store: Store, kind: Kind[T], name: str, fault_name: str, me
     return document
 
 
-def require_resource(region: RegionState, kind: Kind[T], arn_kind: str, identifier: str) -> T:
+def require_resource[T](region: RegionState, kind: Kind[T], arn_kind: str, identifier: str) -> T:
     """Return the resource with this identifier or ARN, or raise the not-found error that is named after its kind."""
     document = region.store.get(kind, resolve_resource_name(region, arn_kind, identifier))
     if document is None:
@@ -101,7 +99,7 @@ def availability_zones(region_name: str) -> list[str]:
     return [f"{region_name}{letter}" for letter in ZONE_LETTERS]
 
 
-def apply_filters(documents: Sequence[T], filters: Filters | None, getters: FilterGetters[T]) -> list[T]:
+def apply_filters[T](documents: Sequence[T], filters: Filters | None, getters: FilterGetters[T]) -> list[T]:
     """Return the documents that match every filter.
 
     Raises InvalidParameterValue for an unsupported filter or a malformed identifier, and InvalidParameterCombination
@@ -129,7 +127,9 @@ def _validate_filter_values(name: str, values: Sequence[str]) -> None:
             normalize_identifier(arn.name if arn and type_matches else value, f"Filter: {name}")
 
 
-def select_by_fields(documents: Iterable[M], criteria: Mapping[str, str | None]) -> list[M]:
+def select_by_fields[M: Mapping[str, Any]](
+    documents: Iterable[M], criteria: Mapping[str, str | None]
+) -> list[M]:
     """Return the documents whose fields have these values, ignoring case. None matches any value."""
     selected = list(documents)
     for name, value in criteria.items():

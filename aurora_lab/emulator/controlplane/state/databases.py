@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import TypeVar
-
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     INSTANCE,
@@ -15,8 +13,6 @@ from aurora_lab.emulator.controlplane.schema.documents import (
 )
 from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE, KEY_INACCESSIBLE_RECOVERABLE
 from aurora_lab.emulator.controlplane.store import Kind, Store
-
-D = TypeVar("D", Cluster, Instance)
 
 START_ADVICE = {
     "stopping": "Once it has stopped, start it with `{command}`",
@@ -60,7 +56,7 @@ def is_reader(cluster: Cluster, instance: Instance) -> bool:
     return cluster["_lab"]["writer"] != instance["DBInstanceIdentifier"]
 
 
-def find_restores(store: Store, kind: Kind[D], field: str, source: str) -> list[D]:
+def find_restores[D: (Cluster, Instance)](store: Store, kind: Kind[D], field: str, source: str) -> list[D]:
     """Return the clusters or instances that are being restored from `source`. The caller must not change them.
 
     `field` is the key under which a restore record names its source.

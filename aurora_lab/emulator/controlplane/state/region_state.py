@@ -10,7 +10,6 @@ import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TypeVar
 
 from aurora_lab.common.home import Home
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
@@ -29,7 +28,6 @@ from aurora_lab.emulator.endpoints.dns import Zone
 from aurora_lab.emulator.endpoints.router import Router
 from aurora_lab.emulator.runtime.base import Runtime
 
-T = TypeVar("T")
 ARN_KIND_BY_SOURCE_TYPE = {
     "db-cluster": "cluster",
     "db-instance": "db",
@@ -84,12 +82,12 @@ class RegionState(ABC):
         """Notified after each change to a document."""
         self._components: dict[type, object] = {}
 
-    def add_component(self, component: T) -> T:
+    def add_component[T](self, component: T) -> T:
         """Register `component` under its class, and return it."""
         self._components[type(component)] = component
         return component
 
-    def component(self, component_class: type[T]) -> T:
+    def component[T](self, component_class: type[T]) -> T:
         """Return the registered instance of `component_class`."""
         instance = self._components[component_class]
         assert isinstance(instance, component_class)
@@ -182,7 +180,7 @@ class RegionState(ABC):
         }
         self.store.add_event(self.now(), document)
 
-    def update_document(self, kind: Kind[T], identifier: str, change: Callable[[T], None]) -> T | None:
+    def update_document[T](self, kind: Kind[T], identifier: str, change: Callable[[T], None]) -> T | None:
         """Apply `change` to a document in a transaction, then publish the change to endpoints and waiters.
 
         Return the changed document, or None if it doesn't exist.

@@ -52,7 +52,7 @@ def start_reader(servers: MySqlServers, spec: InstanceSpec, writer: str) -> Even
             if _replicate_and_catch_up(servers, name, writer):
                 return messages
             servers.require_running(writer)  # if the writer is down, the reader's data isn't at fault
-        except (ServerStartError, ClusterError):
+        except ServerStartError, ClusterError:
             if reclone or servers.find(writer) is None:
                 raise
     raise NotReachableError(f"{spec.identifier} can't replicate from its writer.")

@@ -101,7 +101,6 @@ def _create_locale_folder(folder: Path) -> None:
 
 def unpack_bundled_locale(folder: Path) -> None:
     with tarfile.open(BUNDLED_LOCALE) as tar:
-        tar.extraction_filter = getattr(tarfile, "data_filter", None)  # missing in Python 3.11.3
         tar.extractall(folder)
 
 

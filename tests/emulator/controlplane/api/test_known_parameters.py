@@ -98,9 +98,7 @@ def test_parameter_added_by_regions_newer_botocore_is_rejected(
 @pytest.mark.parametrize(
     ("service", "action", "parameters", "fields", "new_parameter"),
     [
-        ("dsql", "create_cluster", {}, {"ephemeral": "PT12H"}, "ephemeral"),
-        ("dsql", "create_cluster", {}, {"earlyAccess": ["preview-versions"]}, "earlyAccess"),
-        ("dsql", "create_cluster", {}, {"versions": [{"version": "MVR.2026.1"}]}, "versions"),
+        ("dsql", "create_cluster", {}, {"later": ["yes"]}, "later"),
         (
             "dsql",
             "create_cluster",
@@ -131,6 +129,19 @@ def test_parameter_added_by_newer_client_is_rejected(
 ) -> None:
     message = rejection_message(served, newer_client(served, service, fields), action, **parameters)
     assert message.startswith(f"The parameter {new_parameter} of ")
+
+
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [
+        ("ephemeral", "PT12H"),
+        ("earlyAccess", ["preview-versions"]),
+        ("versions", [{"version": "MVR.2026.1"}]),
+    ],
+)
+def test_preview_parameter_of_dsql_is_rejected(served: ServedRegion, name: str, value: Any) -> None:
+    message = rejection_message(served, newer_client(served, "dsql", {name: value}), "create_cluster")
+    assert message.startswith(f"{name} is not offered by this local region")
 
 
 def test_unknown_parameter_with_false_or_empty_value_is_accepted(served: ServedRegion) -> None:

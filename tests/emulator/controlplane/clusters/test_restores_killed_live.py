@@ -44,7 +44,7 @@ def test_accepted_snapshots_and_restores_complete_after_region_is_killed() -> No
                         DBClusterIdentifier=clone, RestoreType="copy-on-write", **latest
                     )
                     accepted.append(clone)
-                except (ClientError, BotoCoreError, ResponseParserError, OSError):
+                except ClientError, BotoCoreError, ResponseParserError, OSError:
                     pass  # The region was killed. Only requests accepted before that count.
 
             thread = threading.Thread(target=request_copies)

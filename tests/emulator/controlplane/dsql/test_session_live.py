@@ -148,7 +148,7 @@ def test_concurrent_random_transfers_match_serial_execution(cluster: DsqlCluster
                 amount = rng.randint(1, 9)
                 try:
                     _transfer(connection, source, target, amount)
-                except (SerializationFailure, psycopg.errors.CheckViolation):
+                except SerializationFailure, psycopg.errors.CheckViolation:
                     connection.rollback()
                 else:
                     done.append((source, target, amount))

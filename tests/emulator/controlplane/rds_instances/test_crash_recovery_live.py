@@ -55,9 +55,9 @@ class Workload:
                 rds.promote_read_replica(DBInstanceIdentifier=self.replica)
                 self.promoted = True
                 wait_for_instance(region, self.replica)
-        except (ClientError, BotoCoreError, ResponseParserError, OSError, AssertionError, psycopg.Error):
+        except ClientError, BotoCoreError, ResponseParserError, OSError, AssertionError, psycopg.Error:
             pass  # The region was killed. Only the steps acknowledged so far are checked.
-        except (RegionError, StopIteration):
+        except RegionError, StopIteration:
             pass
 
 

@@ -38,7 +38,7 @@ with Path(os.environ["LEDGER"]).open("a", buffering=1, encoding="utf-8") as ledg
                     "INSERT INTO orders VALUES (%s, %s) ON CONFLICT DO NOTHING", [key, f"tea {key}"]
                 )
                 break
-            except (psycopg.Error, OSError):
+            except psycopg.Error, OSError:
                 connection.close()
                 time.sleep(0.1)
         print("confirmed orders", key)
