@@ -40,6 +40,7 @@ MIN_FREE_BYTES = 200 * 1024 * 1024
 """Disk space for the template, a cluster of two instances, and their logs."""
 
 NOT_RUNNING_MESSAGE = "The region is not running. Start it with `aurora-lab start`."
+RESTART_ADVICE = "Run `aurora-lab start`, which restarts it with this release and keeps its clusters."
 
 
 def get_home(region: str | None = None) -> Home:
@@ -100,6 +101,17 @@ def start_region(
     if scale is not None:
         client.call_lab_api(home, "scale", {"scale": scale})
     return info
+
+
+def is_region_outdated(home: Home) -> bool:
+    """Whether the region runs an earlier release. It may fail any request, because an update removes its packages."""
+    region = client.inspect_running_region(home)
+    return region is not None and region.age is ReleaseAge.EARLIER
+
+
+def warn_if_region_outdated(home: Home) -> None:
+    if is_region_outdated(home):
+        print_message(f"The region runs an earlier release. {RESTART_ADVICE}", error=True)
 
 
 def _start_with_spinner(start: Callable[[client.ProgressCallback], RegionInfo]) -> RegionInfo:

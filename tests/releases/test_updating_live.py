@@ -61,6 +61,17 @@ def test_outdated_region_is_restarted_once_idle_and_keeps_data_and_settings(
     assert client.region_status(region.home)["releases"] == ["0000000000", release.region_code_digest()]
 
 
+@pytest.mark.parametrize("command", ["doctor", "status", "env"])
+def test_command_says_when_the_region_runs_an_earlier_release(region: LocalRegion, command: str) -> None:
+    def advises_a_restart(*releases: str) -> bool:
+        set_release_history(region, *releases)
+        result = run_command([sys.executable, "-m", "aurora_lab.cli", command, "--home", region.home.folder])
+        return "restarts it with this release" in " ".join((result.stdout + result.stderr).split())
+
+    assert advises_a_restart("0000000000")
+    assert not advises_a_restart(release.region_code_digest())
+
+
 def test_concurrent_upgrades_restart_region_only_once(region: LocalRegion) -> None:
     set_release_history(region, "0000000000")
     before = region.info.pid

@@ -63,6 +63,7 @@ def status_command(as_json: bool, region: str | None) -> None:
     """Show clusters, instances, roles, lag, endpoints, memory, runtime and the lab clock."""
     home = context.get_home(region)
     state = {"url": context.require_running_region(home).url, **client.region_status(home)}
+    context.warn_if_region_outdated(home)
     if as_json:
         click.echo(json.dumps(state, indent=2))
         return

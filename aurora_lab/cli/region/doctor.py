@@ -309,6 +309,8 @@ def check_region(home: Home) -> Finding:
         client.region_status(home)
     except client.RegionError as error:
         return _missing_finding(f"it runs at {info.url}, but its status can't be read", str(error))
+    if context.is_region_outdated(home):
+        return _note_finding(f"it runs at {info.url}, but with an earlier release", context.RESTART_ADVICE)
     return _ok_finding(f"{info.region} at {info.url}, {info.runtime} runtime")
 
 

@@ -61,6 +61,7 @@ def env_command(shell: str | None, unset: bool) -> None:
         change = deactivation_change(home, find_psql_folder(), os.environ)
     else:
         info = context.require_running_region(home)
+        context.warn_if_region_outdated(home)
         configure_shell_clients(home, info, os.environ)
         change = activation_change(home, info, find_psql_folder(), os.environ)
     click.echo(format_shell_commands(change, shell), nl=False)
