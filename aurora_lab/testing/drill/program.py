@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO
 
+import click
 import psutil
 
 from aurora_lab.common.type_aliases import Environment
@@ -166,11 +167,13 @@ class ProgramUnderTest:
 
     def _read_output(self, output: IO[str]) -> None:
         with output:
-            for line in output:
+            for raw_line in output:
+                # Even into a pipe, Python colors its tracebacks if FORCE_COLOR is set, as it is in a notebook.
+                line = click.unstyle(raw_line)
                 self._lines.append((time.time(), line.rstrip("\n")))
                 if match := CONFIRMATION_PATTERN.search(line):
                     table = match[1].rpartition(".")[2].strip('"')
                     self.confirmed_writes.append(ConfirmedWrite(time.time(), table, match[2].strip("\"'")))
                 if self._log is not None:
-                    self._log.write(line)
+                    self._log.write(raw_line)
                     self._log.flush()

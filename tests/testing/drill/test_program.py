@@ -60,6 +60,16 @@ def test_output_is_logged_and_confirmations_are_taken_out_of_it(start):
     assert len(log.getvalue().splitlines()) == 4
 
 
+def test_colors_are_taken_out_of_the_output_but_stay_in_the_log(start):
+    code = r"print('confirmed orders \x1b[33m7\x1b[0m', flush=True); 1 / 0"
+    program = start("env", "PYTHON_COLORS=1", sys.executable, "-c", code, log=(log := io.StringIO()))
+    eventually(lambda: program.exit_code == 1, "the program has exited")
+    program.stop()
+    assert program.recent_output()[-1] == "ZeroDivisionError: division by zero"
+    assert [write.key for write in program.confirmed_writes] == ["7"]
+    assert "\x1b[33m7" in log.getvalue()
+
+
 def test_restart_forgets_the_output_and_only_the_last_lines_are_kept(start, tmp_path):
     program = start("sh", "-c", '[ -e "$0" ] && echo again || { : > "$0"; seq 1002; }', str(tmp_path / "ran"))
     eventually(lambda: program.exit_code == 0, "the program has exited")
