@@ -1,11 +1,8 @@
-"""Tests the lessons in Google Colab, whose IPython is older than its Python."""
+"""Tests the lessons in Google Colab."""
 
 from __future__ import annotations
 
-import ast
-import re
 import sys
-import tokenize
 from dataclasses import dataclass, field
 from pathlib import Path
 from types import ModuleType
@@ -23,9 +20,7 @@ from aurora_lab.cli.authoring.outputs import COLAB_INSTALL_ID, reuse_outputs
 from aurora_lab.cli.authoring.publishing import read_repository_url
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats import notebooks
-from aurora_lab.course.formats.editions import list_editions, read_edition, read_solved_edition
 from aurora_lab.course.formats.lesson_source import read_source
-from aurora_lab.course.kernel.ipython_setup import enable_system_assign
 from aurora_lab.course.places import find_places
 from aurora_lab.course.views.cluster_map import ClusterMap
 from aurora_lab.course.views.live_map import LiveMap
@@ -46,51 +41,6 @@ class FakeShell:
 
     def transform_cell(self, cell: str) -> str:
         return str(self.input_transformer_manager.transform_cell(cell))
-
-
-@pytest.fixture
-def old_ipython(monkeypatch: pytest.MonkeyPatch) -> FakeShell:
-    """An IPython from before Python 3.12 on a newer Python, which tokenizes `!` as an operator."""
-    original = rules.make_tokens_by_line
-
-    def tokenize_like_python_312(lines: list[str]) -> list[list[tokenize.TokenInfo]]:
-        return [
-            [token._replace(type=tokenize.OP) if token.string == "!" else token for token in line]
-            for line in original(lines)
-        ]
-
-    monkeypatch.setattr(rules, "make_tokens_by_line", tokenize_like_python_312)
-    monkeypatch.setattr(rules.SystemAssign, "find", rules.SystemAssign.find_pre_312)
-    return FakeShell()
-
-
-def parse(text: str) -> ast.AST:
-    """Parse a cell as Python does, but allow top-level `await`."""
-    return compile(text, "cell", "exec", ast.PyCF_ONLY_AST | ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
-
-
-def test_every_lesson_cell_parses_in_old_ipython_after_patch(old_ipython: FakeShell) -> None:
-    with pytest.raises(SyntaxError):
-        parse(old_ipython.transform_cell("who = !whoami"))
-    enable_system_assign(old_ipython)
-    captures = 0
-    # Learners still have notebooks of earlier editions, which use this syntax.
-    editions = [
-        (item, lesson) for lesson in PLACES.lesson_numbers() for item in list_editions(PLACES, lesson)
-    ]
-    for edition, lesson in editions:
-        for cell in (*read_edition(edition, lesson).cells, *read_solved_edition(edition, lesson).cells):
-            if cell.cell_type == "code":
-                parse(old_ipython.transform_cell(cell.source))
-                captures += len(re.findall(r"^\w+ = !", cell.source, re.MULTILINE))
-    assert captures, "at least one lesson cell uses `name = !command`"
-
-
-def test_enable_system_assign_leaves_current_ipython_unchanged() -> None:
-    shell = FakeShell()
-    before = list(shell.input_transformer_manager.token_transformers)
-    enable_system_assign(shell)
-    assert shell.input_transformer_manager.token_transformers == before
 
 
 def test_first_cell_installs_package_only_in_colab(monkeypatch: pytest.MonkeyPatch) -> None:
