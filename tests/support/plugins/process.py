@@ -65,8 +65,12 @@ def pytest_configure(config: pytest.Config) -> None:
     temporary = Path(tempfile.gettempdir()).resolve()
     if os.geteuid() == 0 and not all(path.stat().st_mode & 0o001 for path in (temporary, *temporary.parents)):
         os.environ["TMPDIR"] = tempfile.tempdir = "/tmp"
-    # On newer Pythons, `gc.freeze` below hides the owner of Hypothesis's own generator from it.
+    # `gc.freeze` below hides the owner of Hypothesis's own generator from it.
     config.addinivalue_line("filterwarnings", "ignore:It looks like `register_random` was passed")
+    # xdist's workers have threads. pexpect's child only calls exec, so it needs none of their locks.
+    config.addinivalue_line(
+        "filterwarnings", "ignore:.* is multi-threaded, use of forkpty:DeprecationWarning"
+    )
     caching.cache_service_models()
     caching.reuse_rsa_keys()
     caching.cache_compiled_checks()
