@@ -190,7 +190,7 @@ def _fork_call(
 ) -> tuple[int, int]:
     """Read a request, and fork a process for it. Raise OSError or ValueError.
 
-    Return the pid, and a pipe that closes when the process exits. Portable builds of Python lack `os.pidfd_open`.
+    Return the pid, and a pipe that closes when the process exits. conda-forge's Python lacks `os.pidfd_open`.
     """
     connection.settimeout(READ_TIMEOUT_SECONDS)
     _, caller_fds, _, _ = socket.recv_fds(connection, 1, PASSED_FD_COUNT)
