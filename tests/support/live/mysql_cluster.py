@@ -9,6 +9,7 @@ from typing import Any
 import pymysql
 import pytest
 
+from aurora_lab.common.tls import unverified_client_context
 from aurora_lab.emulator.dataplane.cluster_servers import EventMessages
 from aurora_lab.emulator.dataplane.mysql.plane import MySqlPlane
 from aurora_lab.emulator.dataplane.mysql.template import MySqlTemplate
@@ -40,8 +41,10 @@ class MySqlCluster(DataPlaneCluster):
         """Connect as a learner (autocommit)."""
         host, port = self.address(instance)
         login = {"user": MASTER.username, "password": MASTER.password, "database": DATABASE}
+        # The data plane shares the test's thread, so PyMySQL's own context could break the administrator's sessions.
+        defaults = {**login, "ssl": unverified_client_context()}
         return pymysql.connect(
-            host=host, port=port, autocommit=True, connect_timeout=10, **{**login, **options}
+            host=host, port=port, autocommit=True, connect_timeout=10, **{**defaults, **options}
         )
 
     def query(

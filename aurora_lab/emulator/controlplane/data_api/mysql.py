@@ -6,7 +6,6 @@ AWS's guide uses JDBC type names, so behavior that it doesn't document follows M
 from __future__ import annotations
 
 import re
-import ssl
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from math import isfinite
@@ -18,6 +17,7 @@ from pymysql.connections import Connection
 from pymysql.constants import CLIENT, CR, ER, FIELD_TYPE, FLAG
 from pymysql.cursors import SSCursor
 
+from aurora_lab.common.tls import unverified_client_context
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
 from aurora_lab.emulator.controlplane.data_api.column_types import ColumnType
 from aurora_lab.emulator.controlplane.data_api.errors import (
@@ -269,17 +269,13 @@ class MySqlSession(DataApiSession):
 
 def _connect(connection_params: ConnectionParams) -> Connection[Any]:
     """Open a connection that returns values as bytes. Raises pymysql.Error."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    # The region connects to itself.
-    context.check_hostname = False
-    context.verify_mode = ssl.CERT_NONE
     return pymysql.connect(
         host=connection_params.address,
         port=connection_params.port,
         user=connection_params.user,
         password=connection_params.password.encode(),
         database=connection_params.database or None,
-        ssl=context,
+        ssl=unverified_client_context(),  # The region connects to itself.
         connect_timeout=CONNECT_TIMEOUT_SECONDS,
         read_timeout=CONNECT_TIMEOUT_SECONDS,
         program_name="rds-data-api",

@@ -14,6 +14,7 @@ from contextlib import closing, suppress
 from pathlib import Path
 from time import sleep
 
+from aurora_lab.common.tls import TlsContext
 from aurora_lab.emulator.controlplane.pgwire.messages import Channel, ClosedError
 from aurora_lab.emulator.dataplane.connections import Address
 from aurora_lab.emulator.endpoints.client_hello import HANDSHAKE_RECORD
@@ -46,7 +47,7 @@ class PostgresListener(ABC):
     def __init__(self, name: str, certificate: Path, key: Path) -> None:
         """`name` is used for thread names and log messages."""
         self._name = name
-        self._context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        self._context = TlsContext(ssl.PROTOCOL_TLS_SERVER)
         self._context.load_cert_chain(certificate, key)
         self._context.set_alpn_protocols([ALPN_PROTOCOL])
         self._context.sni_callback = _store_server_name

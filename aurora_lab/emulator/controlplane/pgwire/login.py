@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import socket
-import ssl
 from collections.abc import Iterable
 from contextlib import suppress
 
+from aurora_lab.common.tls import unverified_client_context
 from aurora_lab.emulator.controlplane.pgwire.messages import (
     Channel,
     ClosedError,
@@ -118,10 +118,7 @@ def _negotiate_tls(sock: socket.socket) -> socket.socket:
     if sock.recv(1) != b"S":
         return sock
     # No verification is needed, because the server is the lab's, on this machine.
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname = False
-    context.verify_mode = ssl.CERT_NONE
-    return context.wrap_socket(sock)
+    return unverified_client_context().wrap_socket(sock)
 
 
 def log_in_to_server(

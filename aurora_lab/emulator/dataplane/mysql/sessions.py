@@ -12,6 +12,7 @@ import pymysql
 from pymysql.connections import Connection
 from pymysql.cursors import Cursor
 
+from aurora_lab.common.tls import unverified_client_context
 from aurora_lab.emulator.dataplane.connections import (
     ADMIN_USER,
     STATEMENT_TIMEOUT_SECONDS,
@@ -40,11 +41,9 @@ def connect(
     `certificate` pins the server's certificate, so that another program on a dead server's port can't learn the
     password.
     """
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname = False
-    if certificate is None:
-        context.verify_mode = ssl.CERT_NONE
-    else:
+    context = unverified_client_context()
+    if certificate is not None:
+        context.verify_mode = ssl.CERT_REQUIRED
         context.load_verify_locations(certificate)
         # Trust the certificate itself, not the authority that signed it.
         context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN

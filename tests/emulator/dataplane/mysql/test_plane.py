@@ -43,6 +43,22 @@ def test_reader_replicates_commits_and_rejects_writes(shared_mysql_cluster: MySq
         shared_mysql_cluster.query(shared_mysql_cluster.two, INSERT_SQL)
 
 
+def test_lost_session_on_reader_does_not_make_the_writer_unreachable(
+    shared_mysql_cluster: MySqlCluster,
+) -> None:
+    sessions = shared_mysql_cluster.plane.servers.sessions
+    writer, reader = shared_mysql_cluster.one.name, shared_mysql_cluster.two.name
+    writer_session = sessions.query_value(writer, "SELECT CONNECTION_ID()")
+    with sessions.open(reader) as lost:
+        sessions.query(reader, f"KILL {lost.thread_id()}")
+        exists_sql = f"SELECT 1 FROM information_schema.processlist WHERE id = {lost.thread_id()}"
+        eventually(lambda: not sessions.query(reader, exists_sql), "the session has ended")
+        with pytest.raises(pymysql.OperationalError):
+            lost.query("DO 1")
+    # The error of another connection would surface only in a read that has to wait.
+    assert sessions.query(writer, "SELECT CONNECTION_ID(), SLEEP(0.1)") == [(writer_session, 0)]
+
+
 def test_master_user_can_create_trigger(shared_mysql_cluster: MySqlCluster) -> None:
     shared_mysql_cluster.query(shared_mysql_cluster.one, "CREATE TABLE watched (i int)")
     shared_mysql_cluster.query(
