@@ -33,6 +33,7 @@ BUNDLED_AWS = Path(launchers.lab_bin_folders()[0]) / "aws"
         ("1.47.0", sys.executable, False),
         ("2.36.47", "/bin/sh", False),  # a wrapper script, which may set a profile
     ],
+    ids=["recent", "oldest supported", "too old", "version 1", "wrapper"],
 )
 def test_find_aws_cli_accepts_only_unwrapped_version_2_13_or_later(
     tmp_path: Path, version: str, interpreter: str, accepted: bool
