@@ -13,10 +13,12 @@ from support.live.cluster_actions import wait_for_storage_nodes
 
 
 def copy_node_wal(cluster: DataPlaneCluster, runtime: Runtime, folder: Path, *names: str) -> dict[str, Path]:
-    copies = {}
-    for name in names:
-        copies[name] = folder / name
-        runtime.copy_tree(cluster.plane.nodes.wal_dir("a1"), copies[name])
+    """Return identical copies. The node is read once, because it may receive more WAL at any time."""
+    copies = {name: folder / name for name in names}
+    first, *others = copies.values()
+    runtime.copy_tree(cluster.plane.nodes.wal_dir("a1"), first)
+    for other in others:
+        runtime.copy_tree(first, other)
     return copies
 
 
@@ -28,24 +30,28 @@ def overwrite_newest_segment(copy: Path, start: int, content: bytes) -> None:
         file.write(content)
 
 
-def written_size(copy: Path) -> int:
-    """Return the number of written bytes in the newest segment."""
+def read_newest_segment(copy: Path) -> bytes:
     segment = wal_files.newest_segment(copy)
     assert segment is not None
-    return len(segment.file.read_bytes().rstrip(b"\0"))
+    return segment.file.read_bytes().rstrip(b"\0")
 
 
 @pytest.mark.extended
 def test_find_longest_copy_picks_most_valid_wal_and_ignores_stale_bytes(cluster: DataPlaneCluster) -> None:
     cluster.start()
-    cluster.query(cluster.one, "CREATE TABLE t AS SELECT generate_series(1, 2000) AS i")
+    cluster.query(cluster.one, "CREATE TABLE t (label text)")
+    with cluster.plane.connect(cluster.one.resource_id) as admin:
+        admin.execute("SELECT pg_switch_wal()")
+    cluster.query(cluster.one, "INSERT INTO t SELECT 'known row' FROM generate_series(1, 200)")
     wait_for_storage_nodes(cluster, cluster.one)
     runtime, folder = cluster.runtime, cluster.folder / "volume"
     copies = copy_node_wal(cluster, runtime, folder, "whole", "shorter", "stale", "empty")
-    size = written_size(copies["whole"])
-    overwrite_newest_segment(copies["shorter"], size - 3000, bytes(3000))
+    content = read_newest_segment(copies["whole"])
+    # Damage a known record. The last bytes may belong to a background record that is incomplete or mostly zeros.
+    size, row = len(content), content.rindex(b"known row")
+    overwrite_newest_segment(copies["shorter"], row, bytes(size - row))
     # A gap, followed by stale bytes that reach further than any other copy.
-    overwrite_newest_segment(copies["stale"], size - 3000, bytes(1000))
+    overwrite_newest_segment(copies["stale"], row, bytes(8))
     overwrite_newest_segment(copies["stale"], size, b"\xaa" * 5000)
     overwrite_newest_segment(copies["empty"], 0, bytes(1 << 20))
     assert wal_files.end_lsn(copies["stale"]) > wal_files.end_lsn(copies["whole"])
