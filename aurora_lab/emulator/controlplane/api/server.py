@@ -88,7 +88,8 @@ class _ErrorTask(ErrorTask):  # type: ignore[misc]
 
     def execute(self) -> None:
         parser_error = self.request.error
-        status = 400 if parser_error.code == 501 else parser_error.code
+        # An unsupported encoding or HTTP version is the sender's fault, and clients may retry after a 5xx.
+        status = 400 if parser_error.code in (501, 505) else parser_error.code
         code, message = ERRORS_BY_STATUS.get(
             status, ("BadRequest", f"The HTTP request is not valid: {parser_error.body}.")
         )

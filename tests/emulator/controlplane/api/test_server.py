@@ -40,6 +40,7 @@ def server() -> Iterator[HttpServer]:
     ("data", "status", "code"),
     [
         (b"nonsense\r\n\r\n", 400, "BadRequest"),
+        (b"GET / HTTP/9.9\r\nHost: x\r\n\r\n", 400, "BadRequest"),
         (b"GET http://[ HTTP/1.1\r\nHost: x\r\n\r\n", 400, "BadRequest"),
         (build_request(DESCRIBE_CLUSTERS, Content_Length="9" * 5000), 400, "BadRequest"),
         (build_request(DESCRIBE_CLUSTERS, Content_Length=str(10**12)), 413, "RequestEntityTooLarge"),
