@@ -17,7 +17,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from contextlib import contextmanager
 from contextvars import ContextVar
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn
 
 from aurora_lab.common.type_aliases import Document as Document  # noqa: PLC0414 - re-exported
 
@@ -46,6 +46,10 @@ CREATE TABLE IF NOT EXISTS event (
 
 class Kind[T](str):
     """The name of a kind of document. The type parameter tells the type checker the document's fields."""
+
+    if TYPE_CHECKING:
+        # A mutable attribute makes `T` invariant. Otherwise, `put` would accept a document of any kind.
+        document: T
 
 
 USER = "user"
