@@ -59,6 +59,10 @@ def cluster(request):
 
 def drill(cluster, arguments, repeats=2):
     """Return the outcome of `cut`, and the statements at which the program saw an error."""
+    if "bug=stored" in arguments:
+        # On a busy machine, the first fault after COMMIT can come before the drill has seen enough transactions to
+        # recognize a duplicate. So there are more faults than positions. The first mistake ends them.
+        repeats = 16
     with cluster.connect() as connection:
         connection.cursor().execute("DROP TABLE IF EXISTS orders, items, accounts, tokens")
     variables = build_program_environment(cluster, os.environ)
