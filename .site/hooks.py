@@ -1,7 +1,5 @@
 """MkDocs hooks that add the lessons, the changelog and the navigation, and check the result."""
 
-from __future__ import annotations
-
 import json
 import logging
 from pathlib import Path

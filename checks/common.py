@@ -6,8 +6,6 @@ The `read_*` and `parse_*` functions accept a value as a person types it, or as 
 it. They never guess: for an ambiguous value, they raise a `Mistake` that shows the value and the expected form.
 """
 
-from __future__ import annotations
-
 import ast
 import json
 import math

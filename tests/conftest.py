@@ -3,8 +3,6 @@
 uv's `default-groups` would give every learner those packages, too. See `support/dev_group.py`.
 """
 
-from __future__ import annotations
-
 import pkgutil
 
 import pytest

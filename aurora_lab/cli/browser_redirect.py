@@ -1,7 +1,5 @@
 """Opens an address that contains a token. Other users can read a browser's command line, so the token isn't on it."""
 
-from __future__ import annotations
-
 import html
 import threading
 import webbrowser

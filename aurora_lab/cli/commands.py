@@ -1,7 +1,5 @@
 """The subcommands of `aurora-lab`, grouped by audience as `--help` lists them."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

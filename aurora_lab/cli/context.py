@@ -1,7 +1,5 @@
 """Helpers that most commands share: the home, its region, the console and confirmation prompts."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

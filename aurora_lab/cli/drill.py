@@ -1,7 +1,5 @@
 """`aurora-lab drill`: injects faults into a cluster while the user's program writes to it."""
 
-from __future__ import annotations
-
 import json
 import os
 import random

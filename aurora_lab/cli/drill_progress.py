@@ -1,7 +1,5 @@
 """Shows a drill's progress: as a bar in a terminal, and as plain lines elsewhere."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

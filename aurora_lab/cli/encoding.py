@@ -1,7 +1,5 @@
 """Transliterates output for terminals whose encoding, such as ISO 8859-1, lacks some symbols."""
 
-from __future__ import annotations
-
 import codecs
 import io
 import sys

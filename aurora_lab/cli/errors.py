@@ -1,7 +1,5 @@
 """Turns errors into short messages that say what to do, and keeps tracebacks in a log."""
 
-from __future__ import annotations
-
 import errno
 import tempfile
 import traceback

@@ -1,7 +1,5 @@
 """Detects how the user invokes `aurora-lab`, so that messages show commands that work in their shell."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

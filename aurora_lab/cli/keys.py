@@ -1,7 +1,5 @@
 """Reads single key presses from a terminal, without waiting for Enter."""
 
-from __future__ import annotations
-
 import os
 import select
 import sys

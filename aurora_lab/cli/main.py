@@ -1,7 +1,5 @@
 """The `aurora-lab` command group: loads subcommands lazily and reports their errors."""
 
-from __future__ import annotations
-
 import importlib
 import os
 import sys

@@ -3,8 +3,6 @@
 A terminal would interpret them, for example by hiding lines.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

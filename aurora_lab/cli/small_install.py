@@ -1,7 +1,5 @@
 """Support for the small install, `aurora-lab-region`, which has the emulator but not the course."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What the lab suggests after an API error. It travels in a header, so that the error's message stays AWS's."""
 
-from __future__ import annotations
-
 from typing import Any
 from urllib.parse import unquote
 

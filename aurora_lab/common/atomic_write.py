@@ -1,7 +1,5 @@
 """Replaces a file in one step, so that readers, a crash or a full disk never meet a partial one."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Detects whether a browser can be opened, and what it can read."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Mapping
 from pathlib import Path

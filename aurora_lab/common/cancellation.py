@@ -1,7 +1,5 @@
 """Cooperative cancellation of the work that one thread does, such as a reconcile step."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar

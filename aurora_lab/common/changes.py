@@ -1,7 +1,5 @@
 """The types in which the region reports a lesson's resources, and changes to them, to a notebook."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from enum import StrEnum
 from typing import Any, NamedTuple

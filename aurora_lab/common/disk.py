@@ -1,7 +1,5 @@
 """Detects a full disk, from free space or from the errors of tools, PostgreSQL and SQLite."""
 
-from __future__ import annotations
-
 import errno
 import re
 import shutil

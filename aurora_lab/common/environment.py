@@ -27,8 +27,6 @@ The lists follow the documentation of libpq, psql, MySQL's clients, the AWS SDKs
 A test fails if libpq or botocore reads a variable that isn't listed.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterator, Mapping, MutableMapping

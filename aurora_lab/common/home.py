@@ -1,7 +1,5 @@
 """A region's home folder: the paths of its files, and the information that clients need to find the region."""
 
-from __future__ import annotations
-
 import errno
 import hashlib
 import hmac

@@ -5,8 +5,6 @@ A folder is the lab's as a whole only if its name is one that the lab generates,
 is the user's, so a path that is missing here is left behind, and never lost.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress

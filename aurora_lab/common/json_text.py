@@ -1,7 +1,5 @@
 """Reads JSON that may be damaged, or come from another program."""
 
-from __future__ import annotations
-
 import json
 
 from aurora_lab.common.type_aliases import Document

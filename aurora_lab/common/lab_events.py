@@ -4,8 +4,6 @@ DescribeEvents gives an event no id, as on AWS, so its message is its data. Stor
 them as a stored format, and don't reword them.
 """
 
-from __future__ import annotations
-
 import re
 from datetime import datetime
 from typing import NamedTuple

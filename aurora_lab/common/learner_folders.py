@@ -1,7 +1,5 @@
 """The layout of a class's folder, which a workshop writes and the grader reads: one folder for each learner."""
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from pathlib import Path

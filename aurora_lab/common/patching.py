@@ -1,7 +1,5 @@
 """Replaces an attribute of a library for a while, where the library has no setting for it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

@@ -1,7 +1,5 @@
 """Finds free ports for servers, so that several regions can run side by side."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import random

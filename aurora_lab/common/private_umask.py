@@ -1,7 +1,5 @@
 """Makes a process's new files private, except for the bytecode that Python writes next to shared modules."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from importlib.machinery import SourceFileLoader

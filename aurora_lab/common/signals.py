@@ -3,8 +3,6 @@
 `timeout` and cancelled CI jobs send SIGTERM. Closing a terminal sends SIGHUP.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import signal

@@ -1,7 +1,5 @@
 """Runs a loop in another thread for the duration of a block."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from threading import Event, Thread

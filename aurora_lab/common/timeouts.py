@@ -5,8 +5,6 @@ restarts the timeout. Elapsed time is divided by the machine's load factor, so w
 three seconds count as one.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Hashable
 from contextlib import suppress

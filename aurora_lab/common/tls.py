@@ -4,8 +4,6 @@ OpenSSL has one error queue for each thread, and Python leaves the error of a fa
 148594). The next read that has to wait then raises that error, even on a healthy connection.
 """
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Callable
 from contextlib import suppress

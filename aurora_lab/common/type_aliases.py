@@ -1,7 +1,5 @@
 """Names for the plain types that many modules exchange."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

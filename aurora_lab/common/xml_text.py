@@ -1,7 +1,5 @@
 """Makes text fit for XML, since `xml.etree` writes characters that no parser accepts."""
 
-from __future__ import annotations
-
 import re
 
 INVALID_CHARACTER_PATTERN = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")

@@ -1,7 +1,5 @@
 """The console's only way to the region: boto3 calls, of which those that change something are recorded."""
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Callable, Iterator

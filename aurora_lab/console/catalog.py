@@ -1,7 +1,5 @@
 """What the region offers, as choices for forms: versions, instance classes, zones and parameter groups."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 User input appears only in quoted literals: never in a comment or a name.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """What the views share during a request."""
 
-from __future__ import annotations
-
 from flask import current_app, g, request, url_for
 
 from aurora_lab.common.home import RegionInfo

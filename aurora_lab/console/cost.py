@@ -1,7 +1,5 @@
 """Estimates the monthly cost of a database that is about to be created, with the lab's price model."""
 
-from __future__ import annotations
-
 from fractions import Fraction
 
 from aurora_lab.console.databases import SERVERLESS_CLASS

@@ -1,7 +1,5 @@
 """The tree of global databases, clusters and instances in a Region, as the API describes it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Errors whose message is shown to the user."""
 
-from __future__ import annotations
-
 
 class ConsoleError(Exception):
     status = 422

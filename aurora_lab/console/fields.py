@@ -3,8 +3,6 @@
 Fields convert text to the type that the API takes. Whether a value is allowed is left to the API.
 """
 
-from __future__ import annotations
-
 import math
 from abc import ABC, abstractmethod
 from collections.abc import Sequence

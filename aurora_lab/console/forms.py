@@ -3,8 +3,6 @@
 An action builds its form for every request: to show it, to refresh it after a choice, and to submit it.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """What the server that hosts the console supplies."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Keeps out other origins: a CSRF token for every change, and headers that isolate each response."""
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 

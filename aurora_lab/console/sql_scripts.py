@@ -1,7 +1,5 @@
 """Splits the query editor's scripts into statements, and refuses those that can't keep their meaning there."""
 
-from __future__ import annotations
-
 import re
 
 from aurora_lab.console.databases import AURORA_MYSQL

@@ -1,7 +1,5 @@
 """Hosts the console by itself, on a loopback port, behind a token."""
 
-from __future__ import annotations
-
 import logging
 import re
 from collections.abc import Iterator

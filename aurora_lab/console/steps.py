@@ -1,7 +1,5 @@
 """The record of what an action did: its API calls, and the waits between them."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -18,8 +18,6 @@ It must not change anything. Each mistake has a name. If the name is a key of `w
 there, and a test proves that this wrong answer fails with that name.
 """
 
-from __future__ import annotations
-
 import hashlib
 import importlib.machinery
 import importlib.util

@@ -4,8 +4,6 @@ The table is `facts.md` in this folder. Lessons cite its rows, and the items of 
 number such as [3.11].
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Reads the glossary, so that a notebook can explain a term where a lesson uses it."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ Importing it connects the kernel to the local region, and starts the region if n
 and report errors on a card instead of raising. `lab.cluster(…)` and the experiments are in `scenarios/`.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import os

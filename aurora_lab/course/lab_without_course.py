@@ -1,7 +1,5 @@
 """What `from aurora_lab import lab` does in `aurora-lab-region`, which lacks the course's dependencies."""
 
-from __future__ import annotations
-
 import os
 from typing import NoReturn
 

@@ -1,7 +1,5 @@
 """Renames a learner's file before the lab would overwrite it."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from itertools import count

@@ -1,7 +1,5 @@
 """The paths through the course that the home page offers, by how much time a learner has."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Finds a learner's notebook of a lesson by its content, because learners rename, copy and move their files."""
 
-from __future__ import annotations
-
 import json
 from contextlib import suppress
 from dataclasses import replace

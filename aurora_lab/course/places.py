@@ -1,7 +1,5 @@
 """Locates the course's files, in a checkout or in the installed package, and lists the lessons."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -4,8 +4,6 @@ To see what a learner's client would see, a check connects as a client (`query`)
 region's administrator, so they don't depend on the learner's passwords and grants.
 """
 
-from __future__ import annotations
-
 import functools
 import json
 import re

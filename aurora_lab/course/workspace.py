@@ -12,8 +12,6 @@ interrupted, files count as changed by the learner. For a notebook, only the cel
 changes the metadata just by opening it.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -6,8 +6,6 @@ server is unreachable or can't handle a call. The server is for one user: the pe
 access.
 """
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import functools

@@ -1,7 +1,5 @@
 """Grades many notebooks in parallel processes, and retries those whose process crashed or timed out."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

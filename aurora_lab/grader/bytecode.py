@@ -4,8 +4,6 @@ Graded kernels aren't allowed to write bytecode. Without precompiled bytecode, e
 again, which takes longer than the call itself.
 """
 
-from __future__ import annotations
-
 import contextlib
 import importlib.util
 import os

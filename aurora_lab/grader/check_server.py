@@ -4,8 +4,6 @@ The client is `respond_while_graded`. It sends an exercise's id, and gets one by
 the verdict. No points depend on this.
 """
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Callable

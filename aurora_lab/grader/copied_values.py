@@ -11,8 +11,6 @@ A value keeps the form in which it was typed, because the shell or the API aroun
 If the notebook was saved with its outputs, a pid or time that was wrong in the learner's region stays wrong here.
 """
 
-from __future__ import annotations
-
 import functools
 import json
 import re

@@ -4,8 +4,6 @@ A `count` is the instructor's choice, such as `core`, `all` or `core,05.5`. `cou
 for. If that is empty, the core counts.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ The table in `docs/learners/points.md` has a row for each. Most are met in other
 output. So this searches text, and only adds a note.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

@@ -6,8 +6,6 @@ Whoever can connect to a Dask cluster can run programs on it. Loopback doesn't k
 a cluster with mutual TLS is accepted.
 """
 
-from __future__ import annotations
-
 import atexit
 import importlib
 import tempfile

@@ -1,7 +1,5 @@
 """The fork server's client, and the resources that grading runs share: the server and a cluster template."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -20,8 +20,6 @@ closes. So nothing is left behind if the grader is killed. A program runs until 
 `ends_with_server` is set.
 """
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import ctypes

@@ -1,7 +1,5 @@
 """Starts a temporary region for one run of a notebook."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager

@@ -3,8 +3,6 @@
 pytest is forked from the fork server, which has preloaded it, or started as a subprocess if there is no server.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

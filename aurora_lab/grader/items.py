@@ -1,7 +1,5 @@
 """The pytest items of a graded notebook: exercises, known wrong answers, trailing cells and unreadable files."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable
 from dataclasses import dataclass, replace

@@ -3,8 +3,6 @@
 Unlike nbval's client, it fails fast if the kernel dies or produces too much output.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

@@ -1,7 +1,5 @@
 """Runs a submission's kernel and its AWS CLI server: `python -P -m … CONNECTION AWS_SOCKET`."""
 
-from __future__ import annotations
-
 import os
 import sys
 from typing import Any

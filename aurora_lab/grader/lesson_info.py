@@ -1,7 +1,5 @@
 """Looks up a lesson's title, points and extra exercises, and detects files that are named after another lesson."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Mapping

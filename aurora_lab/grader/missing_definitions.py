@@ -5,8 +5,6 @@ of the notebook. The grader runs neither before the answer. So if an answer read
 the grader first runs the defining statement, provided that the statement does nothing else.
 """
 
-from __future__ import annotations
-
 import ast
 import builtins
 import functools

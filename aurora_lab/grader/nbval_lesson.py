@@ -4,8 +4,6 @@ The cells run from top to bottom in a temporary region, and a failed check fails
 in cells marked `# NBVAL_CHECK_OUTPUT`, because host names, ports and times differ in every region.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The pytest collector that grades one submission: it runs the answers in a sandboxed kernel and checks them."""
 
-from __future__ import annotations
-
 import importlib
 import re
 from collections import defaultdict

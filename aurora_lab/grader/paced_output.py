@@ -1,7 +1,5 @@
 """Applies backpressure to a graded cell's output, so that it can't pile up in the kernel's memory."""
 
-from __future__ import annotations
-
 from ipykernel.iostream import OutStream
 
 MAX_UNSENT_CHARACTERS = 500_000

@@ -1,7 +1,5 @@
 """Keeps a placeholder such as `version = ...` from erasing an answer that the learner wrote in a cell above it."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -10,8 +10,6 @@ known wrong answers. Each must fail, and a wrong answer must fail with its own m
 For nbval's own options, see `nbval_lesson.py`.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections import Counter

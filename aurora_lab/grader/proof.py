@@ -1,7 +1,5 @@
 """The collector for `--prove`. It undoes each wrong answer as a learner would, by running the answer cell again."""
 
-from __future__ import annotations
-
 from aurora_lab.grader.notebook import SubmissionCollector
 
 # isort: split

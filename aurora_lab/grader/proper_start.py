@@ -3,8 +3,6 @@
 Such a run starts from the solved lesson, and has the learner's cells only from one *suspect* on.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import takewhile

@@ -1,7 +1,5 @@
 """Lists the calls that usually only read, wait, compute or plot."""
 
-from __future__ import annotations
-
 import builtins
 import re
 

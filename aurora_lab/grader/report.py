@@ -1,7 +1,5 @@
 """Graded submissions and their reports: JSON for programs, JUnit XML for CI, and Markdown for people."""
 
-from __future__ import annotations
-
 import json
 import re
 import unicodedata

@@ -13,8 +13,6 @@ values, supply missing definitions and skip placeholders.
 If an answer passes only from its proper start, further runs bisect the learner's earlier cells (`proper_start.py`).
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence

@@ -4,8 +4,6 @@ The shop (a pizzeria) and its programs run in this process. The learner's cells 
 reach the region only as clients. So the programs can sell again only if the database really works.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import time

@@ -1,7 +1,5 @@
 """Keys of the pytest stashes through which the plugin, notebooks and items share data."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

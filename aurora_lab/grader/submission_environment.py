@@ -4,8 +4,6 @@ The submission's home differs from the region's in three ways. It has no token, 
 feedback, because the grader runs the real checks outside the sandbox. Whatever is written there is untrusted.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -4,8 +4,6 @@ The grader runs the next cell within milliseconds. Without this wait, an answer 
 in the notebook but fail in grading.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace

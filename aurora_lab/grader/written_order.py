@@ -11,8 +11,6 @@ Only what an exercise's verdict rests on is taken from the lesson:
 `course/formats/cell_roles.py` says which cell is which.
 """
 
-from __future__ import annotations
-
 import ast
 import copy
 import re

@@ -1,7 +1,5 @@
 """A Jupyter Server extension that keeps each saved answer, and the version of a lesson before a save removes one."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from pathlib import Path
 from typing import Any

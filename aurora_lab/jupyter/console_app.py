@@ -1,7 +1,5 @@
 """The console as JupyterLab hosts it: with the live map, and with a script for the panel. See console_server.py."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from urllib.parse import quote
 

@@ -3,8 +3,6 @@
 The console is imported at the first request. That and every view run in a thread, never in the server's event loop.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

@@ -1,7 +1,5 @@
 """A Jupyter Server extension for the plugins: the glossary, facts, path, cell roles, live map and release."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Callable

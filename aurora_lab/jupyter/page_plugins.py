@@ -1,7 +1,5 @@
 """Installs the JupyterLab front-end extension that adds the lessons' buttons, the live map and the console."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import shutil

@@ -1,7 +1,5 @@
 """A Jupyter Server extension that runs `aurora-lab points` for the button in page_plugins.js."""
 
-from __future__ import annotations
-
 import asyncio
 import atexit
 import json

@@ -4,8 +4,6 @@ JupyterLab rejects unknown host names to protect against other websites. These s
 token is still required.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass

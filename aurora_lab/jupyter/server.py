@@ -4,8 +4,6 @@ JupyterLab runs in this process, so it always exits with the command. Its settin
 The learner's and the machine's Jupyter setup is neither used nor changed.
 """
 
-from __future__ import annotations
-
 import errno
 import json
 import os

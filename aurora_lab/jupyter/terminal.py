@@ -4,8 +4,6 @@ A shell's startup files may change the PATH, so the environment is set again aft
 region, whose ports may have changed since JupyterLab started.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

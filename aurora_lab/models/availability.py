@@ -10,8 +10,6 @@ If AZ outages are long and independent, two at once are the main risk for any qu
 three shows only during an AZ outage, so calculate that case with the remaining AZs. All times are in hours.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass
 from math import exp

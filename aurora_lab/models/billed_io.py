@@ -8,8 +8,6 @@ Aurora never writes pages, so it never bills for that. Unlike Aurora's WAL, the 
 each checkpoint, so a workload that changes many pages once counts somewhat more here.
 """
 
-from __future__ import annotations
-
 WRITE_IO_BYTES = 4096
 """The amount of WAL that counts as one write I/O (FACTS 8.31)."""
 

@@ -16,8 +16,6 @@ hours (FACTS section 8), and monthly free allowances are prorated to the bill's 
 is rounded once (see `money.py`). `charges.toml` lists all of AWS's charges, so that a bill can name those it lacks.
 """
 
-from __future__ import annotations
-
 import re
 import tomllib
 from collections import Counter

@@ -10,8 +10,6 @@ provisioned instances, and I > C/3 + 1.25 S for Serverless, where an ACU-hour co
 list rounds each instance's price, so the factor is only close to 0.30, and this module uses the actual prices.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from fractions import Fraction

@@ -5,8 +5,6 @@ the curve is billed (FACTS 5.21, 8.1) as ACU-hours, GB-hours or I/Os. All number
 is exactly the sum of its hourly bills.
 """
 
-from __future__ import annotations
-
 import operator
 from bisect import bisect_right
 from collections.abc import Callable, Iterable

@@ -1,7 +1,5 @@
 """The Extended Support price tier of an Aurora PostgreSQL version on a given day (FACTS 1.21, 8.45)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import date
 from enum import StrEnum

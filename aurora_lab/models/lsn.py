@@ -13,8 +13,6 @@ A volume of PostgreSQL's WAL is a single protection group. Its VCL is the PGCL, 
 and its VDL is the end of the last whole record up to the VCL.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from aurora_lab.models.quorum import AURORA_QUORUM, Quorum

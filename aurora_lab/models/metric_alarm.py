@@ -11,8 +11,6 @@ CloudWatch reads a few more than N periods, because points may be missing. It tr
                                    points breach, the alarm fires once the oldest is M periods old
 """
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final

@@ -4,8 +4,6 @@ Amounts stay exact fractions until they are displayed, and are then rounded once
 rounded so that they add up to it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from decimal import Decimal
 from fractions import Fraction

@@ -6,8 +6,6 @@ optional, and those in one file are compared. Counts are totals for the whole pe
 Every key changes the bill, or gets an error or a note. So does every missing key that AWS always charges for.
 """
 
-from __future__ import annotations
-
 import re
 import tomllib
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """Prices a plan, with its own prices where it has any."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from decimal import Decimal

@@ -1,7 +1,5 @@
 """Reads when a plan's instances run, and at which capacity: all the time, by a curve, or on some days of the week."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from fractions import Fraction
 

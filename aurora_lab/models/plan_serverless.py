@@ -1,7 +1,5 @@
 """Reads a plan's serverless instances, and keeps their capacity within the limits that AWS enforces."""
 
-from __future__ import annotations
-
 from fractions import Fraction
 
 from aurora_lab.models.curves import Curve

@@ -1,7 +1,5 @@
 """Reads and validates a plan's TOML tables key by key. Each error is one sentence that names the key."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from datetime import date

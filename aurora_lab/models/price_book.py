@@ -3,8 +3,6 @@
 `prices.toml` next to this module is the default book. Other books use the same format.
 """
 
-from __future__ import annotations
-
 import re
 import tomllib
 from collections.abc import Mapping, Sequence

@@ -5,8 +5,6 @@ product becomes a row with the list's publication date if the base book has its 
 it is an instance (FACTS 8.19, 8.22). The base book's other rows are kept, with a note that names their Region.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping

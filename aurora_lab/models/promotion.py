@@ -6,8 +6,6 @@
 4. After five failed attempts, the tiers are ignored.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 

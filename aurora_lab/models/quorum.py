@@ -6,8 +6,6 @@ A write is durable once Vw of V copies have it, and a read asks Vr of them. Two 
     Vw > V / 2      any two write quorums overlap, so two writes can't miss each other
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

@@ -1,7 +1,5 @@
 """The two alarms of a target tracking policy. They are CloudWatch alarms, so missing points only delay them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from aurora_lab.models.metric_alarm import evaluate_alarm, evaluation_range

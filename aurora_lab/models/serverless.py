@@ -18,8 +18,6 @@ This is the only description of the scaling rule. Where AWS's documentation is s
     tiers 2 to 15      scale only with their own load (FACTS 5.8)
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -26,8 +26,6 @@ Cooldowns count from the end of an activity, in lab seconds. Their length comes 
 whichever policy acted last. AWS doesn't document how the cooldowns of several policies interact.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass

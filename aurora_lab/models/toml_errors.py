@@ -1,7 +1,5 @@
 """Points at the line of a TOML file that an error is about. `tomllib` keeps no positions, and names no causes."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from collections.abc import Iterable, Sequence

@@ -4,8 +4,6 @@ Time is in hours from an arbitrary origin. Sizes are curves in GB, and rates are
 quantity that wasn't measured: the bill lists it as such, and never counts it as 0.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from fractions import Fraction
 

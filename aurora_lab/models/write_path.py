@@ -17,8 +17,6 @@ log size or number of copies. Each formula is tested against a simulation.
 Like the paper, it counts the I/Os that leave the database node, and not EBS's mirrors or the standby's writes.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from math import exp
 

@@ -3,8 +3,6 @@
 `temporary_cluster` uses a separate region, so that taking down an AZ doesn't affect a learner's clusters.
 """
 
-from __future__ import annotations
-
 import json
 import secrets
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Builds the environment variables through which programs in each ecosystem find their cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from types import MappingProxyType

@@ -7,8 +7,6 @@ waits for the response. A connection can break at two points, which the client c
     before the response is forwarded    the database has executed the statement
 """
 
-from __future__ import annotations
-
 import errno
 import random
 import selectors

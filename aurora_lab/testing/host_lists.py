@@ -4,8 +4,6 @@ libpq wants one address for each host name, but `PGHOSTADDR` has only one: that 
 `shims/sitecustomize.py` loads this file in the user's own Python, so it can't import the lab or use new syntax.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable, Mapping

@@ -4,8 +4,6 @@ Usage: `python -m … PATH ARGUMENTS`. These programs use the system's resolver,
 give them a private hosts file.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -6,8 +6,6 @@ Unlike psql, MySQL's programs can't be given an address along with the host name
 system's resolver.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -9,8 +9,6 @@ These names aren't in DNS. The first of these strategies that works is used:
     drivers       elsewhere: separate settings for the resolvers of libpq, Java, Node.js and Python.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

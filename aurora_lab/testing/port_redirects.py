@@ -4,8 +4,6 @@ A MySQL client doesn't send the host name early enough for routing, so each endp
 A client that asks for the port shown in the API is redirected to the dedicated one.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 

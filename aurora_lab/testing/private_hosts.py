@@ -4,8 +4,6 @@ The file is bind-mounted over /etc/hosts in a new mount namespace, which ends wi
 also need a user namespace for that. The program keeps its user ID and gains no privileges.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import sys

@@ -4,8 +4,6 @@ libpq, psql and psycopg get the router's address from `PGHOSTADDR`. Other driver
 `socket.getaddrinfo`, which fails because these names aren't in DNS.
 """
 
-from __future__ import annotations
-
 import socket
 from contextlib import suppress
 from functools import partial

@@ -3,8 +3,6 @@
 boto3 is imported lazily, because loading it takes half as long as starting a region.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

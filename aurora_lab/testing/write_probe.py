@@ -1,7 +1,5 @@
 """Clients that write continuously, reconnect after errors and measure the database's downtime."""
 
-from __future__ import annotations
-
 import select
 import threading
 import time

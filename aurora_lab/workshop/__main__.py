@@ -1,7 +1,5 @@
 """Runs the class service: `python -m aurora_lab.workshop FOLDER ADDRESS`. An empty address stands for all."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

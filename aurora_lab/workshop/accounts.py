@@ -1,7 +1,5 @@
 """Gives each learner on one server a Unix user, and their home to that user. All of it runs as root."""
 
-from __future__ import annotations
-
 import hashlib
 import pwd
 import shutil

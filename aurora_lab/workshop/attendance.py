@@ -1,7 +1,5 @@
 """Writes a CSV file of who attended a workshop and what they solved, as recorded by their own regions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime

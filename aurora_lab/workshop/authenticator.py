@@ -3,8 +3,6 @@
 JupyterHub's usual authenticators either let a shared password into every account, or have no shared password.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import os

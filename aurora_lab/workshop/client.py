@@ -1,7 +1,5 @@
 """Calls the class service of a JupyterHub (`workshop/service.py`), with the caller's own hub token."""
 
-from __future__ import annotations
-
 import os
 import urllib.error
 import urllib.request

@@ -1,7 +1,5 @@
 """Counts a learner's exercises in each lesson, for the dashboard, attendance and the download of the notebooks."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from aurora_lab.common.home import Home

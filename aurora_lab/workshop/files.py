@@ -3,8 +3,6 @@
 The service keeps its copies in the layout of a learner's home folder, so the same code reads both.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import re

@@ -1,7 +1,5 @@
 """Finds a checkpoint's replay: in the course's solutions, or else among those that a class's teacher has handed out."""
 
-from __future__ import annotations
-
 import json
 import os
 

@@ -1,7 +1,5 @@
 """The hub's certificate, and what the projected page says about it."""
 
-from __future__ import annotations
-
 import socket
 from datetime import UTC, datetime, timedelta
 from ipaddress import IPv4Address, IPv4Network

@@ -1,7 +1,5 @@
 """Calls the hub's REST API for the class service, with the role that `hub_config.py` gives it."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """The part of JupyterHub's configuration that one server, Docker and Kubernetes share. See docker/workshop/."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 from typing import Any

@@ -8,8 +8,6 @@ It runs as root, in a child of the fork server. The processes are:
           a fork server     only for this learner's region
 """
 
-from __future__ import annotations
-
 import os
 import resource
 import signal

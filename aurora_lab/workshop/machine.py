@@ -1,7 +1,5 @@
 """Prepares one server for learners with Unix users of their own, in a hub that runs as root from a teacher's clone."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

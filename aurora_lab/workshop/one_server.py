@@ -1,7 +1,5 @@
 """JupyterHub's configuration for a workshop on one machine, with processes or with Docker. See docker/workshop/."""
 
-from __future__ import annotations
-
 import atexit
 import hashlib
 import os

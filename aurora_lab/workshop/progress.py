@@ -3,8 +3,6 @@
 The teacher sees each learner (`teacher_view_json`). The class sees only totals (`projector_view_json`).
 """
 
-from __future__ import annotations
-
 import json
 import math
 import os

@@ -3,8 +3,6 @@
 `python -m aurora_lab.workshop.proxy` downloads it ahead of time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from pathlib import Path

@@ -3,8 +3,6 @@
 `jupyter/static/class_plugin.js` is its page. Nothing that the learner does waits for the service.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

@@ -4,8 +4,6 @@ The service never calls a learner's server, so none can delay it or get its toke
 token alone. Everything outside `learner/` is for the hub's administrators.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -4,8 +4,6 @@ Learners could read the teacher's password and the hub's keys, so nothing that w
 The homes are migrated at each learner's next sign-in: see `accounts.py`.
 """
 
-from __future__ import annotations
-
 import shutil
 import sqlite3
 from contextlib import closing, suppress

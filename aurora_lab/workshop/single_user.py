@@ -1,7 +1,5 @@
 """Runs a learner's JupyterLab as a single-user server of JupyterHub."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 

@@ -4,8 +4,6 @@ Loading JupyterLab and a region takes seconds of CPU time, so thirty learners wh
 minutes. `accounts.py` provides each learner's Unix user, and `isolation.py` changes to it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import atexit
 import json

@@ -4,8 +4,6 @@ Everything that a learner's server sends is untrusted. Its files are stored as t
 reads them must cope with any content.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import secrets

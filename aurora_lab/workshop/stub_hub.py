@@ -1,7 +1,5 @@
 """A stub of the hub's token check and list of users, with which `aurora-lab bench` runs the class service by itself."""
 
-from __future__ import annotations
-
 from tornado import httpserver, web
 
 

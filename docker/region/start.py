@@ -4,8 +4,6 @@ The cluster has a writer and a reader. As in the postgres image, its login and d
 variables, its parameters from arguments such as `-c max_connections=50`, and its first data from init scripts.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import secrets

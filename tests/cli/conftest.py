@@ -1,7 +1,5 @@
 """The stub of a region for tests of commands."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests the command line on a real region, with a real shell and real clients."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Tests how commands start a region, check its home, and ask for confirmation."""
 
-from __future__ import annotations
-
 import errno
 import io
 import shutil

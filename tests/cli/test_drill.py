@@ -1,7 +1,5 @@
 """Tests what `aurora-lab drill` asks of the drill, and how it reports the outcomes, without a region."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from contextlib import contextmanager, nullcontext

@@ -1,7 +1,5 @@
 """Tests the command line's output on terminals that don't support UTF-8."""
 
-from __future__ import annotations
-
 import io
 import os
 import sys

@@ -1,7 +1,5 @@
 """Tests `testing.resolver`, which makes Python resolve the region's endpoints."""
 
-from __future__ import annotations
-
 import socket
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests the one-line errors for unusable folders, full disks, taken ports and unknown lessons."""
 
-from __future__ import annotations
-
 import errno
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Tests messages that a new user sees first, from `serve`, `doctor`, the sandbox and the authoring commands."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

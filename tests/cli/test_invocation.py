@@ -1,7 +1,5 @@
 """Tests that messages name the program the way the user can run it, such as `uv run aurora-lab`."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import sys

@@ -1,7 +1,5 @@
 """Tests reading single keys, on a pseudo-terminal."""
 
-from __future__ import annotations
-
 import os
 import sys
 import termios

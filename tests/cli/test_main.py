@@ -1,7 +1,5 @@
 """Tests the `aurora-lab` entry point, and its basic commands against a stub lab API."""
 
-from __future__ import annotations
-
 import ast
 import json
 import os

@@ -1,7 +1,5 @@
 """Tests that each option reaches the code that acts on it. What that code does with it is tested beside the code."""
 
-from __future__ import annotations
-
 import json
 from contextlib import nullcontext
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Tests that SIGINT, SIGTERM and SIGHUP end a command at any moment without a traceback."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import pty

@@ -1,7 +1,5 @@
 """Tests that a killed command leaves no process, folder or mount after the next command has run."""
 
-from __future__ import annotations
-
 import os
 import random
 import shutil

@@ -1,7 +1,5 @@
 """Tests what the command line offers and advises in the small install."""
 
-from __future__ import annotations
-
 import json
 from importlib.metadata import distribution
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Tests that on native Windows the command line and the lab point to WSL2 before any import can fail."""
 
-from __future__ import annotations
-
 import json
 import sys
 

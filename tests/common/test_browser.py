@@ -1,7 +1,5 @@
 """Tests of detecting a graphical browser, including the Windows browser under WSL."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Tests how a full disk is recognized."""
 
-from __future__ import annotations
-
 import errno
 import shutil
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """A full disk is reported in the status and in API errors, and the region recovers when space is freed."""
 
-from __future__ import annotations
-
 import errno
 import os
 import shutil

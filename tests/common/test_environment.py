@@ -1,7 +1,5 @@
 """Tests which of the user's environment variables reach notebooks and internal processes."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

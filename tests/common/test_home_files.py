@@ -1,7 +1,5 @@
 """Tests how a home reads `region.json` and reports misplaced data."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

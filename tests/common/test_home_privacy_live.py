@@ -1,7 +1,5 @@
 """Tests that other users of the machine can't read a region's files or connect to it."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path

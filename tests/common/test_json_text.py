@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.common.json_text import parse_json_object

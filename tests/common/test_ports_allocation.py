@@ -1,7 +1,5 @@
 """Tests how free ports are chosen."""
 
-from __future__ import annotations
-
 import random
 import socket
 

@@ -1,7 +1,5 @@
 """Tests that a process with private files leaves bytecode that other users can read."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

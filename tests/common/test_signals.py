@@ -1,7 +1,5 @@
 """Tests which signals end a command, and what happens to its streams. No signal is sent, and no stream is touched."""
 
-from __future__ import annotations
-
 import math
 import os
 import signal

@@ -1,7 +1,5 @@
 """Tests stall timeouts, which restart on progress and stretch with the machine's load."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Hashable, Iterable
 from pathlib import Path

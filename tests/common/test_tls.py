@@ -1,7 +1,5 @@
 """A broken TLS connection leaves the thread's other connections alone."""
 
-from __future__ import annotations
-
 import select
 import socket
 import ssl

@@ -1,7 +1,5 @@
 """Tests of the phrases that messages share."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.common.wording import pluralize

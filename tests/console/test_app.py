@@ -1,7 +1,5 @@
 """Tests of the application's routing, its error pages and its hooks for a host."""
 
-from __future__ import annotations
-
 import pytest
 from bs4 import BeautifulSoup
 from flask import g, render_template_string

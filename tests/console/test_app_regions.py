@@ -1,7 +1,5 @@
 """The console stays in the Region that the user has chosen."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests of the recording layer."""
 
-from __future__ import annotations
-
 import socket
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests that the shown code passes each value on unchanged, when bash and Python run it."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys

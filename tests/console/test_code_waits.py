@@ -1,7 +1,5 @@
 """Runs the shown code against an API that applies changes late. The browser tests do so for the other actions."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.testing.temporary_region import aws_client

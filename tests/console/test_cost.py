@@ -1,7 +1,5 @@
 """Tests the estimate on the page Create database. A month has 730 hours, and a volume is assumed to have 20 GB."""
 
-from __future__ import annotations
-
 import pytest
 
 from support.console_client import ConsoleClient, text_of

@@ -1,7 +1,5 @@
 """Tests of how a form binds what the browser sends."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

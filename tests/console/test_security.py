@@ -1,7 +1,5 @@
 """Tests of the guards against other origins, and of the host's authentication."""
 
-from __future__ import annotations
-
 import pytest
 from werkzeug.wrappers import Response
 

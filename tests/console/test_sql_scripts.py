@@ -1,7 +1,5 @@
 """Tests of how the query editor splits a script, and which scripts it refuses."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.console.errors import ConsoleError

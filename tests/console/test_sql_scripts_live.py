@@ -1,7 +1,5 @@
 """Runs random scripts in the query editor and in the engine's own client, and compares the rows that they leave."""
 
-from __future__ import annotations
-
 import subprocess
 from collections import Counter
 

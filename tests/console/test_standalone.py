@@ -1,7 +1,5 @@
 """Tests of the token and the Host check of the console that runs by itself."""
 
-from __future__ import annotations
-
 import pytest
 from flask.testing import FlaskClient
 

@@ -1,7 +1,5 @@
 """Tests that the metadata of the three distributions is consistent, and that each wheel has what its users run."""
 
-from __future__ import annotations
-
 import ast
 import io
 import os

@@ -1,7 +1,5 @@
 """Tests that the docs have no broken links, stay short, and list the actual lessons and commands."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests of a fresh clone: its pins, its line endings, and `uv run pytest` before the dev group is installed."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -3,8 +3,6 @@
 Nothing may be changed after that. The AWS CLI catches SIGINT, so a shell goes on with the next line.
 """
 
-from __future__ import annotations
-
 import os
 import re
 

@@ -1,7 +1,5 @@
 """Tests that the suite stays on this machine, and out of the way of a second run."""
 
-from __future__ import annotations
-
 import os
 import sys
 

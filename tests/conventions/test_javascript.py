@@ -1,7 +1,5 @@
 """Tests that new browser code is checked."""
 
-from __future__ import annotations
-
 import re
 import shutil
 

@@ -1,7 +1,5 @@
 """Tests the `"module:name"` references in strings, which neither mypy nor import-linter can see."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from pkgutil import resolve_name

@@ -1,7 +1,5 @@
 """Tests that a file of tests which leaves something behind fails, and is named."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

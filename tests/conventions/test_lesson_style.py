@@ -1,7 +1,5 @@
 """Tests what this course's lessons have in common, beyond the rules that `aurora-lab build` enforces for any lesson."""
 
-from __future__ import annotations
-
 import re
 from itertools import pairwise, takewhile
 

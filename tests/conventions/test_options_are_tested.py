@@ -3,8 +3,6 @@
 It reads the tests' source, because most runs leave the slow tests out. The solutions count, since tests run them.
 """
 
-from __future__ import annotations
-
 import ast
 import inspect
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Tests that `import aurora_lab` loads no heavy dependencies, and leaves signals alone."""
 
-from __future__ import annotations
-
 import sys
 
 from support.commands import run_command

@@ -3,8 +3,6 @@
 At zsh's prompt, `#` starts no comment, `[0]` is a pattern, and `$name` isn't split. At both, `!` recalls history.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

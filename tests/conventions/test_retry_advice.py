@@ -3,8 +3,6 @@
 So checks only say what to correct, and the failed card says how to retry (`course/display/retry_advice.py`).
 """
 
-from __future__ import annotations
-
 import ast
 import re
 

@@ -1,7 +1,5 @@
 """Tests of which tests run: the three sets, lessons, folders and shards."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

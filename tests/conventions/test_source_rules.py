@@ -1,7 +1,5 @@
 """Tests of the rules for the source: style, types, layers, and no machine-specific paths."""
 
-from __future__ import annotations
-
 import lzma
 import re
 import subprocess

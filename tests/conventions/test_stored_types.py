@@ -1,7 +1,5 @@
 """Tests that mypy catches a misspelled field of a stored document."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

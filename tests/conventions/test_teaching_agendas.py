@@ -1,7 +1,5 @@
 """Tests that the workshop agendas fit their time, and that the manual agrees with the lessons."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests that the paths by which tests are selected exist."""
 
-from __future__ import annotations
-
 import re
 
 from support import ROOT, TESTS_FOLDER

@@ -1,7 +1,5 @@
 """Tests that the error messages on the troubleshooting page still occur in the source."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Tests for mistakes in the GitHub workflows that would otherwise show only on GitHub."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import yaml

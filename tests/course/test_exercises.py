@@ -1,7 +1,5 @@
 """Tests how a lesson's checks are loaded, how they become verdicts, and how they read evidence."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

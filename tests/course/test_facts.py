@@ -1,7 +1,5 @@
 """Tests the fact table: citations, agreement with AWS's API model, cards and `aurora-lab facts`."""
 
-from __future__ import annotations
-
 import re
 from functools import cache
 from typing import Any

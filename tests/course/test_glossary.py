@@ -1,7 +1,5 @@
 """Tests that the glossary's page is read whole, for the links in notebooks."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from aurora_lab.course.glossary import SPELLINGS, load_terms

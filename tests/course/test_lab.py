@@ -1,7 +1,5 @@
 """Tests the `lab` object of notebooks with a fake checker: it answers with cards, never with tracebacks."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Tests that the optional parameters of `lab` reach the code that acts on them."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from unittest.mock import Mock
 

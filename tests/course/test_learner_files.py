@@ -1,7 +1,5 @@
 """Tests that the lab keeps a learner's file that has the name of one of its own."""
 
-from __future__ import annotations
-
 from aurora_lab.course.learner_files import is_lab_file, set_learners_file_aside
 
 

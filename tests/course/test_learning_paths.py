@@ -1,7 +1,5 @@
 """Tests the paths: how the choice is stored, what the home page shows of it, and that the manual agrees."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

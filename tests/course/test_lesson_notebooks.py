@@ -1,7 +1,5 @@
 """Tests which of a learner's files is the notebook of a lesson."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Tests what a check's view of the region asks for and returns, on canned responses."""
 
-from __future__ import annotations
-
 import io
 import json
 import urllib.error

@@ -1,7 +1,5 @@
 """Tests copying lessons to the learner's workspace, and updating them without losing work."""
 
-from __future__ import annotations
-
 import json
 import tempfile
 from datetime import UTC, datetime

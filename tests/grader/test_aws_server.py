@@ -1,7 +1,5 @@
 """Tests the `aws` command of graded lessons and its server, with a small program in place of the AWS CLI."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """Tests of grading several notebooks: unreadable files, lost processes, Ctrl-C and the job count."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Tests that a failure of the grader gives "not graded", which is never cached or counted as 0."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import sys

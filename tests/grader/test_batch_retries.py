@@ -1,7 +1,5 @@
 """Tests that a notebook that times out on a busy machine is retried, and never gets 0 for that."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path

@@ -3,8 +3,6 @@
 An answer with a copied host name, pid or time must get the same verdict in both regions.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Tests that a cell does the same in a learner's kernel and in the grader's, or that the difference is named."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import sys

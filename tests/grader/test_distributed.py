@@ -1,7 +1,5 @@
 """Tests of grading on a Dask cluster that is set up as the manual says, but on loopback."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

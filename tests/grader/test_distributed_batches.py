@@ -1,7 +1,5 @@
 """Tests how a class is split among Dask's workers and how their failures are reported, on a fake scheduler."""
 
-from __future__ import annotations
-
 import shlex
 import sys
 from concurrent.futures import Future

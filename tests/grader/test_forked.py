@@ -3,8 +3,6 @@
 They must also inherit no secrets from the grader.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

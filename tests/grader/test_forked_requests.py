@@ -1,7 +1,5 @@
 """Tests the fork server's client against a socket that replies as the test says."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

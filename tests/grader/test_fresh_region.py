@@ -1,7 +1,5 @@
 """Tests that a grading region has no PostGIS, whose scripts run as a superuser."""
 
-from __future__ import annotations
-
 import psycopg
 import pytest
 

@@ -1,7 +1,5 @@
 """Tests of `docker/grading/grade.yml`, the GitHub workflow that grades submissions."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

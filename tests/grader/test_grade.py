@@ -1,7 +1,5 @@
 """Tests how the grader starts pytest, reads its report and stops it, with a fake process."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -3,8 +3,6 @@
 An unsolved exercise costs later ones nothing, even if they need what it would have created.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Collection
 from pathlib import Path

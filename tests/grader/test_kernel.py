@@ -1,7 +1,5 @@
 """Tests of the grading kernel's cell timeout, which allows for the machine's load."""
 
-from __future__ import annotations
-
 from queue import Empty
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests the grading kernel: error replies, a kernel that dies, and the limit on output."""
 
-from __future__ import annotations
-
 import json
 import os
 import tempfile

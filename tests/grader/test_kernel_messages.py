@@ -1,7 +1,5 @@
 """Tests how the grading kernel's client handles replies and outputs, on channels that the test fills."""
 
-from __future__ import annotations
-
 from queue import Empty
 
 import pytest

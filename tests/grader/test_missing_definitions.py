@@ -1,7 +1,5 @@
 """Tests which definitions from elsewhere in a notebook the grader runs before an answer."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.course.formats.answers import CodeCell, ExerciseBlock

@@ -1,7 +1,5 @@
 """Tests running lesson notebooks with `pytest --nbval` and `--nbval-lax`."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

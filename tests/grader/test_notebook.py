@@ -1,7 +1,5 @@
 """Tests how a submission's cells are run, retried and reported, with a fake kernel and region."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

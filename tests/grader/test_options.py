@@ -1,7 +1,5 @@
 """Tests that the grader's options reach the collector, from the command and from pytest's command line."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from pathlib import Path
 from unittest.mock import MagicMock, Mock

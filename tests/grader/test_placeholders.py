@@ -1,7 +1,5 @@
 """Tests that an untouched answer cell erases no answer, and that an optional one isn't reported as failed."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.course.formats.answers import CodeCell

@@ -1,7 +1,5 @@
 """Tests how the pytest plugin orders a notebook's items, and its hints for a command that collects nothing."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 

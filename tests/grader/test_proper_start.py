@@ -1,7 +1,5 @@
 """Tests that a cell costs at most its own exercise, and that the feedback names the cell which did the damage."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

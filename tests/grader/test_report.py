@@ -1,7 +1,5 @@
 """Tests of the JSON, JUnit XML and Markdown grade reports."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests the whole of each grade report, and that stored grades are read back without loss."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

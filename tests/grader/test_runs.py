@@ -1,7 +1,5 @@
 """Tests that an exercise earns its points if the notebook passes it as written, or rebuilt from its marks."""
 
-from __future__ import annotations
-
 import pytest
 
 from support.grader.counting_lesson import SOLUTIONS

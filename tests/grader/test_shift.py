@@ -1,7 +1,5 @@
 """Tests of grading a submitted shift, which is replayed and scored by the database's behavior."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests the verdicts on a submitted shift, with a fake shop, kernel and region."""
 
-from __future__ import annotations
-
 import os
 from contextlib import contextmanager
 from dataclasses import replace

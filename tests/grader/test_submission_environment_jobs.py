@@ -1,7 +1,5 @@
 """Tests the files, variables and addresses that a submission's kernel gets, with a sandbox that starts nothing."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Tests that the grader waits for the operations that an answer has started."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any

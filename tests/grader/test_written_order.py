@@ -1,7 +1,5 @@
 """Tests that the grader runs a notebook as its learner did, whatever was done to its cells."""
 
-from __future__ import annotations
-
 import itertools
 import random
 import re

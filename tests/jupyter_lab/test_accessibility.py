@@ -1,7 +1,5 @@
 """Checks our own controls in a lesson with axe-core, and by keyboard."""
 
-from __future__ import annotations
-
 import pytest
 from axe_playwright_python.base import AXE_SCRIPT
 from playwright.sync_api import expect

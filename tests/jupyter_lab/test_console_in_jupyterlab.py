@@ -1,7 +1,5 @@
 """Tests the console beside a lesson, in JupyterLab in a real browser."""
 
-from __future__ import annotations
-
 import re
 from urllib.parse import urljoin
 

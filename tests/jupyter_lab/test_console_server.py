@@ -1,7 +1,5 @@
 """Tests the console behind a Jupyter server: who gets in, that it loads late, and that it doesn't block."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import re

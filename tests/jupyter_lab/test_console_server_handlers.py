@@ -1,7 +1,5 @@
 """Tests how the console's handlers admit and pass on requests, with a small application in place of the console."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests the home page and the links, buttons and labels of a lesson in a real browser."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Tests the endpoints that JupyterLab's course plugins call."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.course.facts import load_facts

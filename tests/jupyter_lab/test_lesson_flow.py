@@ -1,7 +1,5 @@
 """Takes lesson 05's core in a real browser with Shift-Enter and the buttons only, up to the path's ending."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

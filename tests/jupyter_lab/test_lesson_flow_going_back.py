@@ -1,7 +1,5 @@
 """Wanders through lesson 01 in a real browser: errs, goes back, edits, and returns with a new kernel."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

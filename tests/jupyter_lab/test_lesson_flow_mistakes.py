@@ -1,7 +1,5 @@
 """Tests where the cursor and the page are after a mistake, on a laptop's screen."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests what the plugins make of a lesson's page on a laptop's screen, with a small notebook that has each case."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests that no browser runs a stale copy of our scripts."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests the endpoint of the Points button, with a fake `aurora-lab points`."""
 
-from __future__ import annotations
-
 import atexit
 import json
 import subprocess

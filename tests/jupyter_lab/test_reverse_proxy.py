@@ -1,7 +1,5 @@
 """Tests JupyterLab behind a reverse proxy such as that of GitHub Codespaces."""
 
-from __future__ import annotations
-
 import json
 import re
 import socket

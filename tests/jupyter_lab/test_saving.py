@@ -1,7 +1,5 @@
 """Wanders through lesson 03 in Chromium with a second tab, reloads and a kill. No answer that has run is lost."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

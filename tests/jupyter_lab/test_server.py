@@ -1,7 +1,5 @@
 """Tests the JupyterLab that `aurora-lab open` starts, with its kernels and terminals."""
 
-from __future__ import annotations
-
 import json
 import os
 import pwd

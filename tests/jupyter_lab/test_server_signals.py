@@ -1,7 +1,5 @@
 """Tests how signals stop JupyterLab and how a failed start is reported, with a fake server."""
 
-from __future__ import annotations
-
 import signal
 from pathlib import Path
 from types import SimpleNamespace

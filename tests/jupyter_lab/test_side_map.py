@@ -1,7 +1,5 @@
 """Tests the live map beside the notebook, in JupyterLab in a real browser."""
 
-from __future__ import annotations
-
 import json
 import re
 import urllib.request

@@ -4,8 +4,6 @@ Each answer runs twice, so that the first run is undone. Then the lesson's clean
 anew. `-n 0` makes it one region for all.
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import ExitStack
 

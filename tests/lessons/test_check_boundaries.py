@@ -1,7 +1,5 @@
 """Runs checks on their recorded solutions with one value moved to a limit of the exercise, and just beyond it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any
 

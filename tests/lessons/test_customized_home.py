@@ -1,7 +1,5 @@
 """Tests that a user's own AWS, PostgreSQL and Jupyter settings neither affect lessons nor get used by them."""
 
-from __future__ import annotations
-
 import json
 import random
 import shutil

@@ -4,8 +4,6 @@ No check may crash. Their verdicts are in `expected/damaged_answers.txt`, and ea
 `accepted_damage.txt`.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterator

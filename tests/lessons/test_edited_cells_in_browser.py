@@ -1,7 +1,5 @@
 """Takes lesson 00 in JupyterLab as a learner who splits, merges, pastes and adds cells."""
 
-from __future__ import annotations
-
 import pytest
 from playwright.sync_api import expect
 

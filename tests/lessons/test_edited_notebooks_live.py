@@ -1,7 +1,5 @@
 """Runs solved lessons with edited cells through both nbval and the grader, on real regions."""
 
-from __future__ import annotations
-
 import random
 import sys
 

@@ -1,7 +1,5 @@
 """Tests that a notebook is graded as the edition that it is, and that the released ones still get their points."""
 
-from __future__ import annotations
-
 import json
 import shutil
 

@@ -1,7 +1,5 @@
 """Tests what the first path's core has, and that it fits into half a day."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests a learner's first minutes in a real browser: a wrong answer, hints, the right answer and progress."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -3,8 +3,6 @@
 An honesty table has the columns "real here", "simulated here" and "only on AWS". The third can't be tested here.
 """
 
-from __future__ import annotations
-
 import re
 from functools import cache
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Takes each lesson as a learner does who skips all that it offers to skip, and stops before each other answer."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

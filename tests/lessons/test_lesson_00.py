@@ -1,7 +1,5 @@
 """Tests lesson 00's checks with answers other than its solutions and known wrong answers."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests the first lesson with our plugins and without. `.ci/run` runs the first test with the installed wheel."""
 
-from __future__ import annotations
-
 import pytest
 from playwright.sync_api import expect
 

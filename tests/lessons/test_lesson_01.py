@@ -1,7 +1,5 @@
 """Tests that lesson 01's checks judge only the last run of a script, and only a crash during the orders."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests lesson 01 from its first cell to its last in a real browser, with the right answers."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests which connections the check of lesson 03's custom endpoints counts."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

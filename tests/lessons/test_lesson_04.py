@@ -1,7 +1,5 @@
 """Tests lesson 04's checks, including event logs from second attempts and busy machines."""
 
-from __future__ import annotations
-
 import re
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace

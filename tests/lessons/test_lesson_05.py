@@ -1,7 +1,5 @@
 """Tests lesson 05's checks that read the server logs and the connection log, and a deletion that comes late."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests that lesson 06's checks report what the region shows, and accept correct answers in any format."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Tests lesson 07's test of `renew`, and its wait for a blocked scale-in."""
 
-from __future__ import annotations
-
 from itertools import cycle
 from types import SimpleNamespace
 from typing import Any

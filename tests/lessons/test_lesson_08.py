@@ -1,7 +1,5 @@
 """Tests that lesson 08's checks accept correct answers despite extra failovers and client-side delays."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests the check of exercise 08.9, which judges a drill, and the usage errors of `%%drill`."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests that lesson 09's checks accept rounding, ignore earlier attempts, and identify specific mistakes."""
 
-from __future__ import annotations
-
 import re
 from types import SimpleNamespace
 from typing import Any

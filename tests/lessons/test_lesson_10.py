@@ -1,7 +1,5 @@
 """Tests lesson 10's checks on a fake global database, and the lesson's scenario helpers."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests lesson 11's checks of write conflicts and of the learner's retrying `sell` function."""
 
-from __future__ import annotations
-
 import random
 import time
 from datetime import UTC, datetime, timedelta

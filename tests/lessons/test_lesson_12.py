@@ -1,7 +1,5 @@
 """Tests the GitHub Actions workflow that lesson 12 shows, and the checks of its branch and its loans."""
 
-from __future__ import annotations
-
 import re
 from datetime import timedelta
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Tests that lesson 13's checks judge design decisions, however the answer is written."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests lesson 15's checks on a fake region, for answers that would take a whole upgrade to reach on a real one."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests lesson 16's checks of incident causes and fixes."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from itertools import chain, count, repeat

@@ -1,7 +1,5 @@
 """Tests lesson 17's auction scenario on a real region, and its checks on a fake one."""
 
-from __future__ import annotations
-
 import os
 import re
 import time

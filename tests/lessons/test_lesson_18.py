@@ -1,7 +1,5 @@
 """Tests lesson 18: its experiments, alternative answers, and machines that can't run MySQL."""
 
-from __future__ import annotations
-
 import re
 from datetime import UTC, datetime
 from types import SimpleNamespace

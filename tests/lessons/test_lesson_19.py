@@ -1,7 +1,5 @@
 """Tests lesson 19 as learners take it: with the console's forms, and with the code that the console generates."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from types import SimpleNamespace

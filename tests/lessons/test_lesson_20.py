@@ -1,7 +1,5 @@
 """Tests which other answers the checks of lesson 20 accept."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests what lesson 21's checks see without running Terraform: a replaced cluster, lost orders, and other fixes."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

@@ -3,8 +3,6 @@
 `test_recorded_answers.py` repeats the checks of these runs without a region.
 """
 
-from __future__ import annotations
-
 import lzma
 import tempfile
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 What ends green must earn its point.
 """
 
-from __future__ import annotations
-
 from itertools import takewhile
 
 import pytest

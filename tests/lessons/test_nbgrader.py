@@ -1,7 +1,5 @@
 """Tests the built notebooks with nbgrader's commands: generate_assignment, autograde and validate."""
 
-from __future__ import annotations
-
 import csv
 import os
 import re

@@ -1,7 +1,5 @@
 """Tests that a new lesson of two files works with every command, without being added to any list."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Tests that each optional section works with the core alone, or says which exercises it needs."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Runs every check on what it saw in a real region: for the solution, for no answer, and for each wrong answer."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.course.checking import verdicts

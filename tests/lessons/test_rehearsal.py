@@ -3,8 +3,6 @@
 The AWS CLI is version 2, signed in by `aws login`. All its requests go to the relay.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -4,8 +4,6 @@ A check must accept the answer or name the slip. It must refuse constants.
 Checks don't change the region, so most slips can be judged on the solution's recording.
 """
 
-from __future__ import annotations
-
 import importlib
 import json
 

@@ -1,7 +1,5 @@
 """Tests that a check passes only for what the answer cell does now, as in grading."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.common.home_layout import inspect_home

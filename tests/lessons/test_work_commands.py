@@ -1,7 +1,5 @@
 """Runs each lesson's "Commands to use at work" in bash, against an API that is as late as AWS's."""
 
-from __future__ import annotations
-
 import os
 import re
 

@@ -1,7 +1,5 @@
 """Tests the quorum durability formula against a simulation and the Aurora papers (FACTS 1.5, 2.3)."""
 
-from __future__ import annotations
-
 import random
 from statistics import fmean, stdev
 

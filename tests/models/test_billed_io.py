@@ -1,7 +1,5 @@
 """Tests how WAL writes are converted to billed I/Os."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

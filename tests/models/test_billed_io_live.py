@@ -1,7 +1,5 @@
 """The costs of SQL that lesson 09 shows, on real servers: page reads, WAL writes and volume size."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import psycopg

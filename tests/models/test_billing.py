@@ -1,7 +1,5 @@
 """Tests bills against the fact table's worked examples, and the invariants of every bill."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import date
 from decimal import Decimal

@@ -1,7 +1,5 @@
 """Tests the consistency points PGCL and VCL against the Aurora papers' rules (FACTS 2.20–2.43)."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Tests alarm states with missing data points against the tables in CloudWatch's User Guide."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.models.metric_alarm import MISSING_DATA_TREATMENTS, evaluate_alarm, evaluation_range

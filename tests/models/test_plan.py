@@ -1,7 +1,5 @@
 """Tests reading and pricing TOML cost plans, and the error messages for invalid ones."""
 
-from __future__ import annotations
-
 from decimal import Decimal
 from fractions import Fraction
 

@@ -1,7 +1,5 @@
 """Tests that nothing in a plan, or missing from it, costs $0 in silence."""
 
-from __future__ import annotations
-
 import re
 from decimal import Decimal
 

@@ -1,7 +1,5 @@
 """Tests the price book against the fact table, and the error messages for invalid books."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests building a price book from a response of the AWS Price List API."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests the order in which readers are promoted."""
 
-from __future__ import annotations
-
 import itertools
 
 from hypothesis import given

@@ -1,7 +1,5 @@
 """Tests Aurora's quorum sizes, and the validation of other sizes (FACTS 1.4, 1.5)."""
 
-from __future__ import annotations
-
 from itertools import combinations
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests the Serverless v2 capacity model: documented figures, and invariants for any load."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests the target tracking model for readers: each rule, and invariants for any fleet and load."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

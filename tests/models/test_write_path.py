@@ -1,7 +1,5 @@
 """Tests the I/O model of log-only and page writes against Table 1 of the 2017 paper (FACTS 2.1, 2.2)."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 

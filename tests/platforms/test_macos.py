@@ -3,8 +3,6 @@
 Only a real Mac exercises Apple's kernel and libraries: see .github/workflows/tests.yml.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

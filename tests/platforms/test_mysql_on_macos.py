@@ -1,7 +1,5 @@
 """MySQL on a simulated Mac: the file system is case-insensitive, and the plugin has to be compiled locally."""
 
-from __future__ import annotations
-
 import logging
 import shutil
 import subprocess

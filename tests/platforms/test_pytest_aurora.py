@@ -1,7 +1,5 @@
 """Tests of the `pytest-aurora` package in projects whose dependencies conflict with the region's."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

@@ -1,7 +1,5 @@
 """Tests of the region's Docker image, used as docs/applications/container.md describes."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import lzma

@@ -1,7 +1,5 @@
 """Tests of `docker/region/start.py`, the image's entrypoint, on free ports and without a container."""
 
-from __future__ import annotations
-
 import importlib.util
 import os
 import re

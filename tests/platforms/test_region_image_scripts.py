@@ -1,7 +1,5 @@
 """Tests of the image's shell scripts, with a `psql` that only records its calls."""
 
-from __future__ import annotations
-
 import gzip
 import lzma
 import os

@@ -1,7 +1,5 @@
 """Tests of the packages that the release workflow's commands build from the source archive."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

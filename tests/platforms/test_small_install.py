@@ -1,7 +1,5 @@
 """Tests of `aurora-lab-region` in its own environment: its size, and which commands work."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

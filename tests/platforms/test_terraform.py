@@ -1,7 +1,5 @@
 """OpenTofu and the AWS provider from conda-forge manage a cluster in a real region, from apply to destroy."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Tests that every dependency has a wheel for each supported system, so no compiler is needed."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Tests what docker/workshop/ gives each learner, without a container engine or a cluster."""
 
-from __future__ import annotations
-
 import atexit
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """Tests that the workshop image works offline, with everything that lessons would download."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Tests of preparing a release's home: the cache, and checkouts without the commit."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests an update as a learner meets it: in the middle of a lesson, with the same home, port and browser profile."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import sys

@@ -3,8 +3,6 @@
 If a pinned value fails, don't change it here. Give the new default only to a new engine version.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

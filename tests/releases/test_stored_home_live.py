@@ -1,7 +1,5 @@
 """Tests of today's region on the homes of earlier releases. `fill_home.py` shows their contents."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 from pathlib import Path

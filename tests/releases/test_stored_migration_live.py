@@ -3,8 +3,6 @@
 `fill_home.py` shows their contents.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests of Aurora MySQL clusters, DSQL and learners' progress in the homes of earlier releases."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import suppress

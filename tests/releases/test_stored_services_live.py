@@ -3,8 +3,6 @@
 `fill_home.py` shows their contents.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Tests that the public surface of the newest release is still offered, and of the comparison itself."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 import json

@@ -1,7 +1,5 @@
 """Tests of replacing a running region after an update: only once, and without dropping clients."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

@@ -1,7 +1,5 @@
 """Provides version 2 of the AWS CLI, either the real program or a fake that only prints its version."""
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path

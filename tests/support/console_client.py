@@ -1,7 +1,5 @@
 """Uses the console through Flask's test client, as a browser with the console's script would."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from bs4 import BeautifulSoup, Tag

@@ -4,8 +4,6 @@
 group `dev` of pyproject.toml, which is too large to be a default group.
 """
 
-from __future__ import annotations
-
 import importlib
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Environments without the developer's own settings."""
 
-from __future__ import annotations
-
 import os
 
 OFFLINE = {"AWS_EC2_METADATA_DISABLED": "true", "CHECKPOINT_DISABLE": "1"}

@@ -1,7 +1,5 @@
 """Builds valid and corrupted client handshakes: PostgreSQL startup packets and TLS ClientHello messages."""
 
-from __future__ import annotations
-
 import random
 import ssl
 from collections.abc import Iterator

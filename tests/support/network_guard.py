@@ -1,7 +1,5 @@
 """Keeps this process from reaching other machines, in tests of code that could call a real AWS account."""
 
-from __future__ import annotations
-
 import ipaddress
 import socket
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Runs small programs as another user of this machine. Only root can do that."""
 
-from __future__ import annotations
-
 import socket
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Reproducible randomness. pytest shows the seed in the output of a failed test."""
 
-from __future__ import annotations
-
 import os
 import random
 

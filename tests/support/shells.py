@@ -1,7 +1,5 @@
 """Pastes text into a shell whose only programs are stubs, and records their calls."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from collections.abc import Iterable

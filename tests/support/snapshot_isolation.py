@@ -1,7 +1,5 @@
 """A reference model of snapshot isolation with first-committer-wins. It is the oracle for random histories."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 Rows = dict[int, int]

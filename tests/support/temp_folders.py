@@ -1,7 +1,5 @@
 """Temporary folders and small file systems for the servers that tests start."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import tempfile

@@ -1,7 +1,5 @@
 """Tests the client for a program's cluster, on a scripted region."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import psycopg

@@ -1,7 +1,5 @@
 """Tests that the relay never leaves a client waiting on a listener that nothing serves."""
 
-from __future__ import annotations
-
 import errno
 import os
 import socket

@@ -1,7 +1,5 @@
 """Tests where the relay breaks connections, and what it reports about them."""
 
-from __future__ import annotations
-
 import socket
 import time
 from contextlib import ExitStack, closing

@@ -1,7 +1,5 @@
 """Tests that a list of the region's endpoints connects, as it does on AWS."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.emulator.runtime import shims

@@ -1,7 +1,5 @@
 """Tests running MySQL's programs with addresses in place of endpoint names."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import sys

@@ -1,7 +1,5 @@
 """Tests which MySQL program the launcher runs, and with which options, with a script in its place."""
 
-from __future__ import annotations
-
 import sys
 from contextlib import nullcontext
 from types import SimpleNamespace

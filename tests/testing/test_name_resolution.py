@@ -1,7 +1,5 @@
 """Tests the strategies that let a program under test resolve the region's endpoints."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Tests which strategy resolves endpoint names on machines that lack the better ones, with a hosts file of its own."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests of port redirects, which tell MySQL endpoints apart if only 127.0.0.1 exists, as on macOS."""
 
-from __future__ import annotations
-
 import errno
 import socket
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests the system calls that give a program its own hosts file, with a fake of the C library."""
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import os

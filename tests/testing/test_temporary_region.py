@@ -1,7 +1,5 @@
 """Tests how a temporary region is launched and removed, with a fake of its process."""
 
-from __future__ import annotations
-
 import os
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """Tests how probes keep time across errors, with scripted sessions and a fake of libpq."""
 
-from __future__ import annotations
-
 import itertools
 import threading
 import time

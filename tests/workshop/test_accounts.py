@@ -1,7 +1,5 @@
 """Tests how a learner's home, also one of an earlier release, becomes their Unix user's."""
 
-from __future__ import annotations
-
 import os
 import pwd
 import shutil

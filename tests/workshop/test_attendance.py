@@ -1,7 +1,5 @@
 """Tests that a workshop's reports have the names as the learners typed them."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

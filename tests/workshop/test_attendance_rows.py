@@ -1,7 +1,5 @@
 """Tests the rows of a workshop's attendance list."""
 
-from __future__ import annotations
-
 import csv
 from dataclasses import replace
 from datetime import datetime

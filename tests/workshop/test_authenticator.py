@@ -1,7 +1,5 @@
 """Tests the sign-in that docker/workshop/jupyterhub_config.py configures, without starting a hub."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

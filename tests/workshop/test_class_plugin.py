@@ -1,7 +1,5 @@
 """Tests the button for help in a real JupyterLab, whose requests about the class a stub answers."""
 
-from __future__ import annotations
-
 import pytest
 from playwright.sync_api import expect
 

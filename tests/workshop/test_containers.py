@@ -4,8 +4,6 @@
 without other learners.
 """
 
-from __future__ import annotations
-
 import ast
 import json
 import os

@@ -1,7 +1,5 @@
 """Tests that no configuration takes passwords from the network in clear text, and the generated certificate."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import shutil

@@ -1,7 +1,5 @@
 """Tests a class's JupyterHub and its configuration files in docker/workshop/."""
 
-from __future__ import annotations
-
 import importlib
 import importlib.util
 import json

@@ -1,7 +1,5 @@
 """Tests a class's JupyterHub with learners in real browsers."""
 
-from __future__ import annotations
-
 import importlib.util
 import re
 

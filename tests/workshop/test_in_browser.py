@@ -9,8 +9,6 @@ To play against a hub that nobody has signed in to yet, set:
     WORKSHOP_TEST_RESTART           a shell command that kills it, and starts it again
 """
 
-from __future__ import annotations
-
 import csv
 import hashlib
 import json

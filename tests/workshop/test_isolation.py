@@ -1,7 +1,5 @@
 """Tests what a learner on one server can reach, in a hub that a teacher has started from a private home."""
 
-from __future__ import annotations
-
 import ast
 import json
 import os

@@ -1,7 +1,5 @@
 """Tests the class service's process: its first response, and its end."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

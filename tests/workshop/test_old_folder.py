@@ -1,7 +1,5 @@
 """Tests that a workshop of release cd228cc9, whose learners shared the teacher's user, opens with its work."""
 
-from __future__ import annotations
-
 import json
 import os
 from urllib.error import HTTPError

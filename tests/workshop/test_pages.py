@@ -1,7 +1,5 @@
 """Tests the teacher's and the projector's page in Chromium, on a real class service."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests the instructor's view of a class, which is read from the learners' homes."""
 
-from __future__ import annotations
-
 import csv
 import json
 import os

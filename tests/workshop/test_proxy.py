@@ -1,7 +1,5 @@
 """The proxy's pid file, as a crash leaves it."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -3,8 +3,6 @@
 The service, the reporters, `aurora-lab checkpoint`, the cards and the grader are real. Kernels and regions are fake.
 """
 
-from __future__ import annotations
-
 import csv
 import os
 import random

@@ -1,7 +1,5 @@
 """Tests that the secrets which the manual has a teacher write reach no package, image, handout or commit."""
 
-from __future__ import annotations
-
 import shutil
 import tarfile
 import zipfile

@@ -1,7 +1,5 @@
 """Tests the class service over HTTP, with real reporters and `aurora-lab class`. Only the hub's token check is fake."""
 
-from __future__ import annotations
-
 import csv
 import errno
 import json

@@ -1,7 +1,5 @@
 """Plans a workshop's agenda for a learning path, from the minutes that its lessons state."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Sequence

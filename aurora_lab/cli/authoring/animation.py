@@ -3,8 +3,6 @@
 The animation is an SVG animated with CSS, because a README can't have controls.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Sequence

@@ -6,8 +6,6 @@ what each check says when it passes. `solutions/NN_slug.ipynb` is solved, and ex
 Both are valid nbgrader sources: checks are tests, answers are solutions, and all other cells are locked.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import re

@@ -1,7 +1,5 @@
 """Updates the generated parts of hand-written pages, which stand between `<!-- NAME -->` and `<!-- /NAME -->`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -4,8 +4,6 @@ A check needs the explanations of known mistakes, but not the wrong answers them
 ones. Those are removed from its code, along with the functions and constants that only they use.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 import shutil

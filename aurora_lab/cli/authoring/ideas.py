@@ -11,8 +11,6 @@ Lines that begin with `>` go into the instructor's notes instead. On a slide, th
 the minutes that it takes. Before the first slide, they are what to cut when time is short.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import re

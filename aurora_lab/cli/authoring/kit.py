@@ -1,7 +1,5 @@
 """Writes the workshop kit: each lesson's slides and notes, and the cheat sheet. Each is an offline HTML file."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence

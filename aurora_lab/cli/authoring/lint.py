@@ -1,7 +1,5 @@
 """Lint rules for lessons. Each problem is reported as a message that includes its location."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Formats a lesson's instructor notes: the plan, then each task with its answer and known mistakes."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Extracts from a lesson's source what slides and instructors' notes show."""
 
-from __future__ import annotations
-
 import re
 import textwrap
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Prepares a solved notebook's outputs for version control."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The links that need the project's address, which is configured only as `Repository` in pyproject.toml."""
 
-from __future__ import annotations
-
 import tomllib
 from pathlib import Path
 

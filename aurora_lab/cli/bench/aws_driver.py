@@ -3,8 +3,6 @@
 It is a program of its own, because the driver's threads and pools last until their process exits.
 """
 
-from __future__ import annotations
-
 import sys
 from functools import partial
 from pathlib import Path

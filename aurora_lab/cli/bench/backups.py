@@ -1,7 +1,5 @@
 """Measures the time and disk space of loads, snapshots, restores, clones and deletion during a restore."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from collections.abc import Callable, Iterator

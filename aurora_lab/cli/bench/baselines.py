@@ -1,7 +1,5 @@
 """Baselines for the benchmarks: the same work done without the lab."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time

@@ -4,8 +4,6 @@ Each learner checks in as a real server does, and sends a check's result and a s
 is timed until the teacher's page would have it, including the waits of the learner's server and of the page.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -5,8 +5,6 @@ servers started by hand, or a connection that bypasses the router. Every target 
 values depend on the machine and its load.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path

@@ -5,8 +5,6 @@ change is timed from the API's response until Chromium has the row. It can take 
 plus two requests.
 """
 
-from __future__ import annotations
-
 import secrets
 import shutil
 import time

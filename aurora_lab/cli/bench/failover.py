@@ -1,7 +1,5 @@
 """Measures write downtime during failovers, and how accurately `drill` reports it."""
 
-from __future__ import annotations
-
 import io
 import os
 import subprocess

@@ -11,8 +11,6 @@ Our grader gives each submission its own region and user, forks kernels and `aws
 in parallel.
 """
 
-from __future__ import annotations
-
 import csv
 import json
 import os

@@ -1,7 +1,5 @@
 """Measures what a learner waits for in JupyterLab: the first cell, a check, a correction, and Points."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import time

@@ -1,7 +1,5 @@
 """Takes samples, and runs the programs that they need."""
 
-from __future__ import annotations
-
 import subprocess
 import time
 from collections.abc import Callable, Iterator, Sequence

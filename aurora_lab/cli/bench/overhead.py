@@ -1,7 +1,5 @@
 """Measures what a region adds to its servers: the time to start it and a cluster, its memory, and its idle CPU use."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import closing

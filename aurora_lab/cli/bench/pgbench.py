@@ -1,7 +1,5 @@
 """Runs pgbench against a cluster, and measures the router's overhead with it."""
 
-from __future__ import annotations
-
 import os
 import re
 import socket

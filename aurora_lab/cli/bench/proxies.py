@@ -1,7 +1,5 @@
 """Benchmarks many clients that share a few connections through RDS Proxy and, if installed, PgBouncer."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

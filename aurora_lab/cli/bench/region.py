@@ -1,7 +1,5 @@
 """The region under test, which the benchmarks use as a learner would."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from itertools import count
 from pathlib import Path

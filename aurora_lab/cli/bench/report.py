@@ -1,7 +1,5 @@
 """Benchmark results, and their targets. A target is always a limit on the ratio to a baseline from the same run."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Sequence
 from dataclasses import KW_ONLY, dataclass

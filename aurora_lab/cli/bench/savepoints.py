@@ -1,7 +1,5 @@
 """Measures the time that savepoints add to a cell, with a typical amount of data and with a large one."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 

@@ -3,8 +3,6 @@
 It measures CPU time rather than elapsed time, because CPU time depends little on the machine's other load.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from functools import partial

@@ -3,8 +3,6 @@
 With `--large`, it also measures the total time to upgrade a database with many tables.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from functools import partial

@@ -3,8 +3,6 @@
 Unlike most benchmarks, these run on disk, because flushes in memory would cost nothing.
 """
 
-from __future__ import annotations
-
 import tempfile
 import threading
 from collections.abc import Callable, Iterator

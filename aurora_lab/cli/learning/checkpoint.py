@@ -1,7 +1,5 @@
 """`aurora-lab checkpoint`: moves the region and the notebook to the start of a lesson or exercise."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

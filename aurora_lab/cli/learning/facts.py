@@ -1,7 +1,5 @@
 """`aurora-lab facts`: looks up the facts that lessons cite, with their sources."""
 
-from __future__ import annotations
-
 import textwrap
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """`aurora-lab open`: starts the region, prepares the workspace, and opens a lesson in JupyterLab."""
 
-from __future__ import annotations
-
 import os
 import re
 import threading

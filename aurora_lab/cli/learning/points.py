@@ -1,7 +1,5 @@
 """`aurora-lab points`: previews a notebook's grade."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click

@@ -1,7 +1,5 @@
 """Grades a learner's notebook, and explains on cards why its points may differ from the checks."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """`aurora-lab progress`: shows a learner's solved exercises, or the progress of a whole class."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from pathlib import Path
 

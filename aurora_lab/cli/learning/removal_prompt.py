@@ -1,7 +1,5 @@
 """Asks in the terminal before a lesson's clusters are removed."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 import click

@@ -1,7 +1,5 @@
 """`aurora-lab reset`: resets the region or one lesson, and keeps a backup."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from contextlib import ExitStack

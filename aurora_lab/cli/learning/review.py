@@ -1,7 +1,5 @@
 """`aurora-lab review`: asks the spaced-repetition questions that are due."""
 
-from __future__ import annotations
-
 import click
 
 from aurora_lab.cli import context

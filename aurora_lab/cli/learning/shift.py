@@ -1,7 +1,5 @@
 """`aurora-lab shift`: a simulated night on call, with a random combination of five incidents."""
 
-from __future__ import annotations
-
 import os
 import random
 import re

@@ -1,7 +1,5 @@
 """Prepares the notebook, region and kernel for a single exercise, as in `aurora-lab 08.4`."""
 
-from __future__ import annotations
-
 import os
 from functools import partial
 from pathlib import Path

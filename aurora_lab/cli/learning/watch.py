@@ -1,7 +1,5 @@
 """`aurora-lab watch`: checks a lesson in a terminal each time it is saved in an editor."""
 
-from __future__ import annotations
-
 import os
 import sys
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """`aurora-lab api`: shows which AWS API actions and request members the region supports."""
 
-from __future__ import annotations
-
 import difflib
 import textwrap
 

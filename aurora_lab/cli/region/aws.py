@@ -1,7 +1,5 @@
 """`aurora-lab aws`: check, price and clean up the real AWS account that the optional cells use."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any

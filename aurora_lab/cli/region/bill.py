@@ -1,7 +1,5 @@
 """`aurora-lab bill`: prices a plan, or the metered usage of a lab cluster."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Sequence

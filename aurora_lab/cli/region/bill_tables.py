@@ -1,7 +1,5 @@
 """Prints bills and cost comparisons in a terminal."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from fractions import Fraction
 

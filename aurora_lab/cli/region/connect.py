@@ -1,7 +1,5 @@
 """The psql and mysql commands: connect to a cluster with the engine's command-line client."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

@@ -1,7 +1,5 @@
 """`aurora-lab console`: serves the web console, and opens it in the browser."""
 
-from __future__ import annotations
-
 import errno
 import os
 import secrets

@@ -1,7 +1,5 @@
 """The start, stop, status and events commands."""
 
-from __future__ import annotations
-
 import json
 import os
 from datetime import UTC, datetime, timedelta

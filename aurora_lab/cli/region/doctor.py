@@ -1,7 +1,5 @@
 """`aurora-lab doctor`: checks this machine's setup and prints advice. No check changes anything."""
 
-from __future__ import annotations
-
 import errno
 import json
 import os

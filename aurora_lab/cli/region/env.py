@@ -3,8 +3,6 @@
 Values are quoted in each shell's syntax, so that none can run as a command.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

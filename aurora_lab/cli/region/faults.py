@@ -1,7 +1,5 @@
 """The fault and lag commands: inject and undo faults, and set the replica lag."""
 
-from __future__ import annotations
-
 import click
 
 from aurora_lab.cli import context

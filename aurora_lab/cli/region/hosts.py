@@ -1,7 +1,5 @@
 """`aurora-lab hosts`: prints or installs hosts-file entries for drivers that don't use libpq."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import sys

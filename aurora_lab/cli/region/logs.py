@@ -1,7 +1,5 @@
 """`aurora-lab logs`: prints the region's log, or an instance's server log."""
 
-from __future__ import annotations
-
 import os
 import time
 from contextlib import closing

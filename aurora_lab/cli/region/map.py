@@ -1,7 +1,5 @@
 """`aurora-lab map`: shows the live map in a terminal."""
 
-from __future__ import annotations
-
 import sys
 from datetime import datetime
 

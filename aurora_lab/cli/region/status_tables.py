@@ -1,7 +1,5 @@
 """Prints the region's status as tables, for `aurora-lab status`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`aurora-lab uninstall`: lists what the lab has stored on this machine, and removes it."""
 
-from __future__ import annotations
-
 import glob
 import os
 import re

@@ -1,7 +1,5 @@
 """The build, notes, kit and handout commands, which generate material from the lesson sources."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`aurora-lab class`: shows instructors each learner's progress and predictions, and who is stuck."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

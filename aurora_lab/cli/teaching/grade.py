@@ -1,7 +1,5 @@
 """`aurora-lab grade`: grades lesson notebooks and writes the reports."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

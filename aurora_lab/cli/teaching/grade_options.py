@@ -1,7 +1,5 @@
 """Parses the options of `aurora-lab grade` that describe an assignment and its pass mark."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass

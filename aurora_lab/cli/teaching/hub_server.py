@@ -3,8 +3,6 @@
 The fork server imports it once, and forks each learner's JupyterLab from there; see workshop/spawner.py.
 """
 
-from __future__ import annotations
-
 import importlib
 import json
 

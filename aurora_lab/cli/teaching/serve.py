@@ -1,7 +1,5 @@
 """`aurora-lab serve`: runs one learner's region and JupyterLab, for a container or a JupyterHub."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -5,8 +5,6 @@ check that rows never disappear. Further sessions reconnect through the reader e
 it never resolves to a stale instance.
 """
 
-from __future__ import annotations
-
 from contextlib import closing, nullcontext
 from functools import partial
 from typing import Any, ClassVar

@@ -6,8 +6,6 @@ check the copy (`restores.py`). Between rounds, the cluster is restored while it
 deleted. A cluster that doesn't recover is a violation, too.
 """
 
-from __future__ import annotations
-
 import random
 import sys
 import time

@@ -3,8 +3,6 @@
 A DSQL cluster can't be stopped, so it is deleted and then restored.
 """
 
-from __future__ import annotations
-
 import contextlib
 from datetime import datetime
 from pathlib import Path

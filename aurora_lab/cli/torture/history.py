@@ -14,8 +14,6 @@
 The limits are for an idle machine, and are stretched by the load factor. Violations are reported in real seconds.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """The torture target and workload for Aurora MySQL, which has no storage nodes and needs another driver."""
 
-from __future__ import annotations
-
 from typing import Any, ClassVar
 
 import pymysql

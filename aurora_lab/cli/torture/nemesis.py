@@ -26,8 +26,6 @@ An RDS instance also has these:
     reboot, failover      it is rebooted, without or with a failover
 """
 
-from __future__ import annotations
-
 import contextlib
 import random
 import time

@@ -1,7 +1,5 @@
 """Simulates a power failure, after which unflushed files may be intact, damaged or missing."""
 
-from __future__ import annotations
-
 import json
 import random
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The torture target, workload and restore check for a Multi-AZ instance of RDS for PostgreSQL."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 from datetime import datetime

@@ -4,8 +4,6 @@ Each check restores the target to a point in time, reads the copy and deletes it
 while faults continue, but it must become available soon after the last one.
 """
 
-from __future__ import annotations
-
 import contextlib
 import random
 import threading

@@ -5,8 +5,6 @@ until it triggers a base backup, and then restores to the last point before that
 may shrink only when the backup is full.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 from abc import ABC, abstractmethod

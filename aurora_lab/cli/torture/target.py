@@ -1,7 +1,5 @@
 """The target of `aurora-lab torture`: a cluster in a temporary region."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

@@ -4,8 +4,6 @@ Two out of three are made to fail: after the writer has stopped, `pg_upgrade` fi
 rejects. The cluster must then continue on its old version.
 """
 
-from __future__ import annotations
-
 import contextlib
 import random
 import threading

@@ -3,8 +3,6 @@
 The API's restores create a cluster without instances. The console also creates the writer.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from flask import url_for

@@ -1,7 +1,5 @@
 """What an action is: a function that builds its form, and returns the function that makes the calls."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 

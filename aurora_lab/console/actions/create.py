@@ -3,8 +3,6 @@
 Easy create is the full form with most of its fields preset.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import partial
 

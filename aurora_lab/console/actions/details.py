@@ -1,7 +1,5 @@
 """The actions on the tabs of a database's page: custom endpoints, auto scaling, maintenance, tags and tokens."""
 
-from __future__ import annotations
-
 from aurora_lab.console import catalog
 from aurora_lab.console.actions import settings
 from aurora_lab.console.actions.base import (

@@ -1,7 +1,5 @@
 """Actions on global databases: add a Region, change the primary, and remove a cluster."""
 
-from __future__ import annotations
-
 from aurora_lab.console.actions import settings
 from aurora_lab.console.actions.base import (
     Outcome,

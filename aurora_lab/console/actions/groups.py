@@ -1,7 +1,5 @@
 """Actions on parameter groups and subnet groups."""
 
-from __future__ import annotations
-
 from flask import url_for
 
 from aurora_lab.console import catalog

@@ -1,7 +1,5 @@
 """Actions on a running database: add a reader, fail over, reboot, stop, start, promote and delete."""
 
-from __future__ import annotations
-
 from itertools import count
 
 from aurora_lab.console import catalog

@@ -1,7 +1,5 @@
 """Modify: the settings of a cluster or an instance, filled in. Only the changed ones are sent."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from aurora_lab.console import catalog

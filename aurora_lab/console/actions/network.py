@@ -1,7 +1,5 @@
 """A database's VPC, subnet group and security groups: the fields, the calls that create them, and inbound rules."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The RDS Proxy that Create database can make on the way, with its secret and role."""
 
-from __future__ import annotations
-
 from flask import url_for
 
 from aurora_lab.console.actions.base import Outcome, Submit, Target, add_delete_confirmation

@@ -1,7 +1,5 @@
 """Connect to database: the query editor's login, which it leaves in Secrets Manager."""
 
-from __future__ import annotations
-
 from flask import url_for
 
 from aurora_lab.console.actions.base import Outcome, Submit, Target

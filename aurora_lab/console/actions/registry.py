@@ -1,7 +1,5 @@
 """All actions by the name in their URL, and the menu Actions for each kind of database."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from aurora_lab.console.actions import (

@@ -3,8 +3,6 @@
 `scope` is the call that gets a setting: `cluster` for Aurora, and `instance` for an RDS instance.
 """
 
-from __future__ import annotations
-
 import json
 import secrets
 import string

@@ -1,7 +1,5 @@
 """CloudWatch metrics of a cluster or an instance, as the geometry of SVG line charts."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass

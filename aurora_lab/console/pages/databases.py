@@ -1,7 +1,5 @@
 """The page Databases."""
 
-from __future__ import annotations
-
 from flask import Blueprint, render_template, request
 
 from aurora_lab.console.actions.registry import build_menu

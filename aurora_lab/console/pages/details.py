@@ -1,7 +1,5 @@
 """The page of a global database, a cluster or an instance."""
 
-from __future__ import annotations
-
 from flask import Blueprint, render_template, request
 
 from aurora_lab.console.actions.network import blocked_reasons

@@ -1,7 +1,5 @@
 """Shows, refreshes and submits the form of any action."""
 
-from __future__ import annotations
-
 from flask import Blueprint, render_template, request, url_for
 from flask.typing import ResponseReturnValue
 

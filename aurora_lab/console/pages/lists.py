@@ -1,7 +1,5 @@
 """The pages of the navigation that are plain lists: snapshots, backups, proxies, groups and events."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

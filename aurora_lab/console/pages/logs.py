@@ -1,7 +1,5 @@
 """Shows the end of an instance's log file as it grows, and downloads the whole file."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from flask import Blueprint, Response, render_template, request

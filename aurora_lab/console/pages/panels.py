@@ -1,7 +1,5 @@
 """The content of pages as data, which `panels.html` renders. A cell is one of these classes, a time, or text."""
 
-from __future__ import annotations
-
 import zlib
 from collections import Counter
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """The query editor: runs a script through the Data API, one statement at a time, in one session."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from contextlib import suppress

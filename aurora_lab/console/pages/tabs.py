@@ -1,7 +1,5 @@
 """The tabs of a database's page."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable
 from dataclasses import dataclass

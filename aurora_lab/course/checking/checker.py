@@ -12,8 +12,6 @@ Each response is a line of JSON too: the result, or {"error": "message"}. The pr
 A notebook that is being graded gets no such process. Its requests are answered by the grader.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import logging

@@ -1,7 +1,5 @@
 """Asks the region what is wrong with the databases that a check has read. Other clusters don't belong on its card."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Runs one check and returns its verdict as plain data, for the notebook's checker and for the grader."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from dataclasses import dataclass, field, fields

@@ -4,8 +4,6 @@ It creates the lesson's initial resources. For an exercise, it then replays the 
 The learner's progress, answers, predictions and hints are preserved.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Removes what a lesson has made, and nothing else, so that it can start over."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from aurora_lab.common.changes import Preview

@@ -3,8 +3,6 @@
 A learner who skips an exercise and returns to it may find that later ones have changed or deleted its cluster.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from pathlib import Path
 

@@ -4,8 +4,6 @@
 Predictions and checks are left out, so that nothing counts as the learner's work.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence

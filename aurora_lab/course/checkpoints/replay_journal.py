@@ -3,8 +3,6 @@
 So the learner can go back to an answer that was filled in, just as to one that they ran themselves.
 """
 
-from __future__ import annotations
-
 from functools import cache
 from pathlib import Path
 

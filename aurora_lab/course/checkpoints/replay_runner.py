@@ -1,7 +1,5 @@
 """Runs a replay in a learner's region and folder, which may have been used before."""
 
-from __future__ import annotations
-
 import ast
 import re
 import shutil

@@ -4,8 +4,6 @@ Cells that create clusters, inject faults or measure aren't run again. From the 
 something without changing the region are run. The region itself keeps the remaining state.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator, Mapping

@@ -4,8 +4,6 @@ The replay runs in the learner's kernel, so that later cells find its definition
 neither the solution's source nor its results there.
 """
 
-from __future__ import annotations
-
 import linecache
 from collections.abc import Collection, Iterable
 from typing import Any

@@ -1,7 +1,5 @@
 """Cards: results and messages for learners, rendered as HTML or as plain text."""
 
-from __future__ import annotations
-
 import html
 import re
 import textwrap

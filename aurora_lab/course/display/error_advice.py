@@ -3,8 +3,6 @@
 It is loaded before `lab` is imported, because a kernel restart loses that too. So it imports very little.
 """
 
-from __future__ import annotations
-
 import re
 import textwrap
 from collections.abc import Callable, Iterable

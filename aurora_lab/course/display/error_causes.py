@@ -1,7 +1,5 @@
 """Finds the cause of a cell's error, where the cell's text and the error leave no doubt about it."""
 
-from __future__ import annotations
-
 import os
 import re
 

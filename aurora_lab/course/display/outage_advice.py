@@ -1,7 +1,5 @@
 """Says which outages are still on, and how to end them. They outlast the lesson and the kernel that started them."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection
 

@@ -1,7 +1,5 @@
 """Writes progress messages and expected errors to a notebook cell's output."""
 
-from __future__ import annotations
-
 import sys
 from typing import Any
 

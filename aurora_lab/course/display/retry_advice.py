@@ -1,7 +1,5 @@
 """Says how to try an answer again. That depends on the editor, so a check's explanation only says what to correct."""
 
-from __future__ import annotations
-
 from aurora_lab.course.display.cards import Card, CardRow, Status
 
 # `lab.set_up` and `aurora-lab checkpoint` wouldn't do: without an undo, the region can't tell what the lesson made.

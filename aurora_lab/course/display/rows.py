@@ -1,7 +1,5 @@
 """The result of `lab.query`: a list of rows that a notebook displays as a table."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from numbers import Number
 from typing import Any

@@ -4,8 +4,6 @@ The full tracebacks are forty lines of library code. The hook is an exception's 
 IPython calls in every front end.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 import traceback

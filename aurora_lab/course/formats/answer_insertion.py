@@ -4,8 +4,6 @@ The calls stand between two comments, so the cell is plain Python or bash wherev
 comments to skip calls that the console has already made.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass

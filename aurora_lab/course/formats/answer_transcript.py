@@ -1,7 +1,5 @@
 """Records a learner's answer and its output, so that a teacher can explain the points later."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass, field

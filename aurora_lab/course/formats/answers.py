@@ -17,8 +17,6 @@ If the answer cell is untouched, the exercise's other cells with code of the lea
 cell runs after them, unless they repeat one of its lines or definitions.
 """
 
-from __future__ import annotations
-
 import copy
 import re
 from collections import defaultdict

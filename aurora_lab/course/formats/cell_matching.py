@@ -1,7 +1,5 @@
 """Finds a submission's lesson, and recognizes headings and calls such as `lab.check("00.3")` in its cells."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator

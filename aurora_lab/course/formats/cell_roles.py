@@ -13,8 +13,6 @@ those that are in the lesson's order are the landmarks between which all other c
     was added anywhere else, or only calls `lab.hint` and the like   own
 """
 
-from __future__ import annotations
-
 import re
 from bisect import bisect_left
 from collections import Counter

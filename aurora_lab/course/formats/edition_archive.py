@@ -3,8 +3,6 @@
 Editions differ little, so they are compressed together. The same editions always give the same bytes.
 """
 
-from __future__ import annotations
-
 import io
 import lzma
 import tarfile

@@ -5,8 +5,6 @@ A grader needs the lesson as the learner got it, for the exercises that count an
 All editions share today's checks, except retired ones, whose notebooks aren't graded (`notebook_migration.py`).
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

@@ -3,8 +3,6 @@
 `jupyter/static/explanations.js` opens it when the exercise has passed, or the experiment has run.
 """
 
-from __future__ import annotations
-
 import re
 
 METADATA_KEY = "aurora_lab_explains"

@@ -4,8 +4,6 @@ Jupyter saves in place: it copies the file to `.~NAME`, empties it, writes it, a
 each pass, which is just when the kernel begins the next cell in its queue. So a kernel often meets a partial file.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from contextlib import suppress

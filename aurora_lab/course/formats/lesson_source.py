@@ -17,8 +17,6 @@ A lesson's honesty table compares the lab with real Aurora. Below each row, `<!-
 names the tests that verify the row's first two columns. These lines are removed from notebooks.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections import Counter

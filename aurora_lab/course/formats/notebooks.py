@@ -1,7 +1,5 @@
 """Reads, writes and builds notebooks. Only this module uses nbformat, which has no type hints."""
 
-from __future__ import annotations
-
 import copy
 import functools
 import hashlib

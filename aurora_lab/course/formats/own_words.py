@@ -9,8 +9,6 @@ learner a different *main name*, which replaces one chosen word of the lesson (s
 earlier releases have keys without a number, which select all words at random.
 """
 
-from __future__ import annotations
-
 import hmac
 import re
 import tomllib

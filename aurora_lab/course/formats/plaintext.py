@@ -5,8 +5,6 @@ id, as in `given="cell-1a2b"`. Unlike in a lesson's source, no code is commented
 shell lines, as a learner would type them in a terminal.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -5,8 +5,6 @@ other providers come from their registries.
 `emulator/client/launchers.py` writes the scripts that run this module.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import sys

@@ -10,8 +10,6 @@ conda-forge too, as a filesystem mirror, so no Terraform registry is contacted.
 `python -m aurora_lab.course.iac.terraform` downloads both ahead of time, for a class or for offline use.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

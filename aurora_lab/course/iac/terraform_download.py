@@ -1,7 +1,5 @@
 """Downloads OpenTofu and the AWS provider from conda-forge into the lab's cache, with a progress bar."""
 
-from __future__ import annotations
-
 import os
 import platform
 import shutil

@@ -1,7 +1,5 @@
 """Runs `terraform plan`, and reduces the plan to the plain data that a check reads."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -3,8 +3,6 @@
 The AWS CLI and psql catch SIGINT, so bash would go on with the next command. IPython doesn't kill it.
 """
 
-from __future__ import annotations
-
 import functools
 import os
 import signal

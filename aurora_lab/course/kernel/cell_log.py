@@ -1,7 +1,5 @@
 """Tracks a kernel's cell runs, so that a check's card can report a cell's error or work done elsewhere."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

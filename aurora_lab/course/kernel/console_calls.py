@@ -6,8 +6,6 @@ recorded calls as long as their names lead to the same resources. It sends them 
 were deleted or created again, or if the home has no record, as a grader's doesn't.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """Finds the statements of a cell that only define something, and runs them in another kernel."""
 
-from __future__ import annotations
-
 import ast
 import builtins
 from collections.abc import Callable, Collection, Iterator

@@ -1,7 +1,5 @@
 """Configures a notebook's IPython when the lab is imported."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from aurora_lab.course.display.error_advice import INTERRUPTED, shorten_script_tracebacks

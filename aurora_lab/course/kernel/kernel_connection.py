@@ -1,7 +1,5 @@
 """Connects a kernel that `aurora-lab` didn't start, and the programs that it runs, to the region."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import MutableMapping

@@ -1,7 +1,5 @@
 """Updates a running kernel's environment variables, and resets libraries that have cached them."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import MutableMapping

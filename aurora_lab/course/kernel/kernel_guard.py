@@ -11,8 +11,6 @@ that were inserted from the console.
 A startup file wouldn't work, because IPython skips it if one of the user's startup files has failed.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

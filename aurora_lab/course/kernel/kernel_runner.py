@@ -1,7 +1,5 @@
 """Runs a lesson's cells outside Jupyter, in a kernel that uses the running region."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import re

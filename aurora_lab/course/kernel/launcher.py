@@ -1,7 +1,5 @@
 """Starts a kernel of the lab's Python, which ignores the machine's IPython settings and startup files."""
 
-from __future__ import annotations
-
 import sys
 
 from jupyter_client.kernelspec import NATIVE_KERNEL_NAME, KernelSpec, KernelSpecManager

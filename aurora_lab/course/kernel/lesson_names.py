@@ -1,7 +1,5 @@
 """Blocks a lesson while another owner's resource has a name that it needs, because cells find resources by name."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Sequence
 from typing import Any

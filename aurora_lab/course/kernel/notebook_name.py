@@ -1,7 +1,5 @@
 """Finds the file of a kernel's notebook. Every kernel imports this module, so it imports very little."""
 
-from __future__ import annotations
-
 import glob
 import json
 import os

@@ -1,7 +1,5 @@
 """Finds what was done for an exercise outside the notebook. A check sees that work, but a grader doesn't."""
 
-from __future__ import annotations
-
 import re
 
 from aurora_lab.common.changes import UNREADABLE, Change, read_changes

@@ -1,7 +1,5 @@
 """Runs a lesson's code in the learner's kernel without showing its output."""
 
-from __future__ import annotations
-
 import ast
 import asyncio
 from concurrent.futures import ThreadPoolExecutor

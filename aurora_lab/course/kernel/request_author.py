@@ -1,7 +1,5 @@
 """Marks the AWS requests of a lesson's own cells, so that the region knows what the lesson has made."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Names resources in a sentence."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from aurora_lab.common.changes import Change, Holding

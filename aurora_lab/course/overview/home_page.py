@@ -5,8 +5,6 @@ the last shift and the progress on the chosen path. It is a file in the learner'
 after each chosen path, solved exercise, answered question and shift.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping

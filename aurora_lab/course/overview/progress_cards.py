@@ -1,7 +1,5 @@
 """Tells a learner how far they are: after an exercise, at the end of a lesson, and in the whole course."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from itertools import pairwise
 

@@ -3,8 +3,6 @@
 The FSRS library computes due dates from a question's whole history, so only that history is stored (`progress.py`).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

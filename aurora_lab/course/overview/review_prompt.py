@@ -1,7 +1,5 @@
 """Asks the review questions that are due, in a notebook or in a terminal."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 

@@ -4,8 +4,6 @@ The lab's environment holds dummy keys and the region's address, so that a lab c
 AWS gets a separate session (see `session.py`), with the learner's keys and none of the lab's endpoints.
 """
 
-from __future__ import annotations
-
 import shlex
 import time
 from collections.abc import Sequence

@@ -3,8 +3,6 @@
 A backup has only the tags that were requested for it when its cluster or instance was created.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from aurora_lab.common.type_aliases import Document

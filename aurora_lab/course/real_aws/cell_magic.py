@@ -1,7 +1,5 @@
 """The `%%real_aws` cell magic, which shows a cell's price and runs it only after the learner has opted in."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from aurora_lab.common.type_aliases import LineWriter

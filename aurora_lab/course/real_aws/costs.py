@@ -1,7 +1,5 @@
 """Estimates the cost of existing AWS resources from the lessons' price book."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 

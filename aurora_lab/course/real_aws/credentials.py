@@ -5,8 +5,6 @@ that environment, miss its own profile, and send its signed requests to the lab.
 isn't enough, because credentials are refreshed later, while other threads call the lab.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Mapping

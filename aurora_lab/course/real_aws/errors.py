@@ -1,7 +1,5 @@
 """Converts botocore's exceptions to short errors that say what to do."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

@@ -4,8 +4,6 @@ Such a cluster is serverless, is outside any VPC, and has no password authentica
 work with one: only those whose first line ends with `| or express`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

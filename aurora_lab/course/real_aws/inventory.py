@@ -1,7 +1,5 @@
 """Searches all Regions of an account for resources that lessons have left, and groups them by owner."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor

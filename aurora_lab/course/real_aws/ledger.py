@@ -4,8 +4,6 @@ The records are stored outside the lab's home, because AWS keeps billing after `
 another home.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import shlex

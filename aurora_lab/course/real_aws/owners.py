@@ -1,7 +1,5 @@
 """Derives the owner tag for AWS resources from the caller's ARN."""
 
-from __future__ import annotations
-
 import getpass
 import hashlib
 import platform

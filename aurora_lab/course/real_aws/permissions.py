@@ -5,8 +5,6 @@ that the cells make only after they have created an instance, when a denial woul
 for nonexistent resources, so AWS answers either "access denied" or "not found".
 """
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass

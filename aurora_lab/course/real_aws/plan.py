@@ -8,8 +8,6 @@ Prices come from the price book, and their dates from the fact table (section 8)
 the cells also work with an express-configuration cluster, if the account allows no other.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Checks an account's default VPC and permissions before a lesson creates anything in it."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Collection
 from dataclasses import dataclass

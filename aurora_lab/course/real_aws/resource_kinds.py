@@ -1,7 +1,5 @@
 """The kinds of resources that lessons create on AWS, and how the RDS API lists and deletes each."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Finds the lessons' resources in one AWS Region by their tags, with their owners and costs."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ Two rules hold regardless of the environment: the lab's dummy keys are sent only
 AWS.
 """
 
-from __future__ import annotations
-
 import difflib
 import os
 from urllib.parse import urlsplit

@@ -5,8 +5,6 @@ therefore be restarted from anywhere. A call that fails transiently is retried i
 resource that AWS refuses permanently is skipped, and doesn't hold up the others.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager

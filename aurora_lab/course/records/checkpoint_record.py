@@ -1,7 +1,5 @@
 """Stores where the latest checkpoint took a learner, so that their open tab and the class's dashboard can follow."""
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 

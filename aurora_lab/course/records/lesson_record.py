@@ -1,7 +1,5 @@
 """Stores a learner's predictions, evidence, hints, tries and passes, in one file for each lesson."""
 
-from __future__ import annotations
-
 import inspect
 import json
 from collections import Counter

@@ -11,8 +11,6 @@ which is also how earlier releases treat review lines. A power cut may leave hal
 after them is still read.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Collection, Mapping

@@ -1,7 +1,5 @@
 """Stores which exercises each lesson's latest replay has solved, because their checks then pass without the learner."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Iterable
 

@@ -1,7 +1,5 @@
 """Stores which of a lesson's cells have run, so that they can be undone or resumed after a kernel restart."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Iterable, Sequence

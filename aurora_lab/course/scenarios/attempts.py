@@ -1,7 +1,5 @@
 """A client that keeps running a query through an incident, and the record of its attempts."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from itertools import pairwise

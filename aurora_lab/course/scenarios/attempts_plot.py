@@ -1,7 +1,5 @@
 """Plots clients' attempts during incidents, with each client's downtime labeled."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The base class of the lessons' scenarios."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import psycopg

@@ -1,7 +1,5 @@
 """The client of lesson 20's shop: it stores numbered orders in the background, and can be moved to another host."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from functools import partial
 from threading import Event, Thread

@@ -1,7 +1,5 @@
 """`lab.cluster("shop")`: general cluster operations that lessons use between experiments."""
 
-from __future__ import annotations
-
 import json
 import os
 import time

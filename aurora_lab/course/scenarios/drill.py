@@ -1,7 +1,5 @@
 """`%%drill toll cut crash`: runs a drill against the program in a cell, on a cluster in the learner's region."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING

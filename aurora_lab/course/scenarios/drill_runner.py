@@ -1,7 +1,5 @@
 """Runs a drill on a learner's cluster, against the program in a notebook cell."""
 
-from __future__ import annotations
-
 import os
 import random
 import sys

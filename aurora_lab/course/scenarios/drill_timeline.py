@@ -1,7 +1,5 @@
 """Plots what a learner's program stored during a drill. It gives no verdict, because that is the card's job."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import cycle, groupby
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """`lab.fault(...)`: injects and undoes faults, and remembers them for the checks."""
 
-from __future__ import annotations
-
 from aurora_lab.common.home import Home
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.places import CourseError

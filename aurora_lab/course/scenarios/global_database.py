@@ -1,7 +1,5 @@
 """Waits for a cluster's global database to be stable, and removes the cluster from it."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from functools import partial
 from typing import Any

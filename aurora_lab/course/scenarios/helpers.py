@@ -4,8 +4,6 @@ Each is code that you could write yourself; in a notebook, `lab.query??` shows i
 a timeout.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager

@@ -1,7 +1,5 @@
 """Lesson 02's scenario: one shop that runs on an RDS instance and on an Aurora cluster."""
 
-from __future__ import annotations
-
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.helpers import (

@@ -1,7 +1,5 @@
 """Lesson 03's scenario: a box office that sells seats."""
 
-from __future__ import annotations
-
 import time
 
 from aurora_lab.common.home import Home, default_home

@@ -1,7 +1,5 @@
 """Lesson 04's scenario: time commits and repairs on the storage nodes, and test the learner's quorum rules."""
 
-from __future__ import annotations
-
 import copy
 import random
 import statistics

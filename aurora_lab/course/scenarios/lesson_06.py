@@ -1,7 +1,5 @@
 """Lesson 06's scenario: load a Serverless v2 cluster, wait for it to scale or pause, and plot its capacity."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import time

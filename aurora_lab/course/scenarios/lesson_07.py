@@ -1,7 +1,5 @@
 """Lesson 07's scenario: keep a pool of connections, and watch Application Auto Scaling add and remove readers."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Callable, Mapping

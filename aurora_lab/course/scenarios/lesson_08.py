@@ -1,7 +1,5 @@
 """Lesson 08's scenario: record what a client experiences during a failover."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Lesson 09's scenario: count the I/Os of SQL statements, read the cluster's bill, and price plans."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from fractions import Fraction
 from math import isfinite

@@ -1,7 +1,5 @@
 """Lesson 10's scenario: a ticket shop on a global database, with replica lag, switchovers and a Region outage."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor

@@ -3,8 +3,6 @@
 The conflicts are real database conflicts. Under concurrent load their number is random; in a trial, a seed selects it.
 """
 
-from __future__ import annotations
-
 import hashlib
 import time
 from collections.abc import Callable, Mapping

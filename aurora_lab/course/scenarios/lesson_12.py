@@ -1,7 +1,5 @@
 """Lesson 12's scenario: an outage whose cause the learner has to find."""
 
-from __future__ import annotations
-
 import boto3  # type: ignore[import-untyped]
 
 from aurora_lab.course.display.output import print_line

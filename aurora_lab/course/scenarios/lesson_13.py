@@ -4,8 +4,6 @@ Each run of the workload (a ride) gets a row in the table `ride`, and its own ra
 earlier rides move to the table `past`, so that their checks still pass.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Callable, Iterator

@@ -4,8 +4,6 @@ A shop sells through a pool during a failover, twenty clients share an RDS proxy
 reconnects after its token or password has changed.
 """
 
-from __future__ import annotations
-
 import logging
 import time
 from collections import Counter

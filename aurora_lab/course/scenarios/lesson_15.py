@@ -3,8 +3,6 @@
 A parcel depot scans parcels all night, while its cluster is upgraded in place or by a blue/green deployment.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Callable, Iterator

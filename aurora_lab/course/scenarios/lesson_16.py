@@ -1,7 +1,5 @@
 """Lesson 16's scenario: a pizzeria's programs run on a cluster, and the learner is on call for its incidents."""
 
-from __future__ import annotations
-
 import json
 import os
 import time

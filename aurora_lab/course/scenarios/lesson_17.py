@@ -4,8 +4,6 @@ An auction house takes bids on the writer. Bidders and visitors query the reader
 there or a long report blocks a schema change.
 """
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Lesson 18's scenario: a school on Aurora MySQL imports a dump, fails over during an exam, and loses its grades."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable

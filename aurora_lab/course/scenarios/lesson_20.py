@@ -1,7 +1,5 @@
 """Lesson 20's scenario: a shop on RDS for PostgreSQL that keeps selling while it moves to Aurora."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import subprocess

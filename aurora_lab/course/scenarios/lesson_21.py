@@ -1,7 +1,5 @@
 """Lesson 21's scenario: a toy shop keeps selling while Terraform changes its cluster."""
 
-from __future__ import annotations
-
 import os
 import threading
 import time

@@ -1,7 +1,5 @@
 """`lab.plot_load`: plots an instance's database load second by second, from Performance Insights."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from itertools import cycle
 from typing import Any

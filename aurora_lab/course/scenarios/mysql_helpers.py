@@ -1,7 +1,5 @@
 """`lab.ensure_mysql()`: installs MySQL, so that the region can run Aurora MySQL."""
 
-from __future__ import annotations
-
 import sys
 from contextlib import suppress
 

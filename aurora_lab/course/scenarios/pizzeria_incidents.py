@@ -3,8 +3,6 @@
 A seed determines the customers' orders and, if an incident has several candidates, the culprit.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ After an error, a program reconnects and records the error in the table `complai
 which programs a learner has harmed.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Callable, Iterable

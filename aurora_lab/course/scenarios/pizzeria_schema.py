@@ -1,7 +1,5 @@
 """The pizzeria's tables, and the names and database users of its programs."""
 
-from __future__ import annotations
-
 TILLS = 6
 PRODUCTS = 60
 """Enough that two tills rarely sell the same product at the same time."""

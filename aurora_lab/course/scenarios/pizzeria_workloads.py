@@ -1,7 +1,5 @@
 """The work that the pizzeria's programs do. Each `Work` is called repeatedly with its program's connection."""
 
-from __future__ import annotations
-
 import math
 import select
 import struct

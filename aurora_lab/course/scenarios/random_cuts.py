@@ -1,7 +1,5 @@
 """The last incident of a learner's drill: cuts the program's connections at 20 random times in a row."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager

@@ -1,7 +1,5 @@
 """Tells from a cluster's scaling settings and its load why auto scaling can't reach a number of readers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from operator import attrgetter

@@ -1,7 +1,5 @@
 """Plots a cluster's readers, their load and their alarms while auto scaling is at work."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from itertools import groupby, pairwise

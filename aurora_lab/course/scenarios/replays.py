@@ -1,7 +1,5 @@
 """`lab.replay(7)`: repeats one of the latest trials by its seed, and prints its steps."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from itertools import groupby
 

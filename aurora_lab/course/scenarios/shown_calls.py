@@ -1,7 +1,5 @@
 """boto3 clients for the lab's helpers. In a notebook, they print each call that changes something."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

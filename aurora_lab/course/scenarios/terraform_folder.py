@@ -1,7 +1,5 @@
 """Checks that a Terraform folder belongs to the lesson, which overwrites its files and destroys its state."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from aurora_lab.course.display.output import WithoutTraceback

@@ -5,8 +5,6 @@ connection within milliseconds, at a point that a seed selects. The table `trial
 a check can count the rows itself.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import threading

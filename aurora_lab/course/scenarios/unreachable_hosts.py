@@ -1,7 +1,5 @@
 """Finds out why an endpoint doesn't answer, if waiting can't change that."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from typing import Any

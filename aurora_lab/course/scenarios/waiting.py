@@ -1,7 +1,5 @@
 """Waiting in lessons. Long waits print their reason, and stall timeouts keep them from failing on slow machines."""
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Callable, Hashable

@@ -1,7 +1,5 @@
 """The client programs of a shift. Some sell, and others only hold a connection. Each records its disconnects."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Finds the harm that a learner's fix caused: disconnected programs and changed instances."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

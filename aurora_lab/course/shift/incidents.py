@@ -4,8 +4,6 @@ Five lessons have at least one easy and one hard incident each. Each `inject_` f
 starts an incident and undoes it on exit.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager

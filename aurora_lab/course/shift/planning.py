@@ -1,7 +1,5 @@
 """Plans a shift from a seed: one incident from each lesson, two of them hard, and a culprit for each."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from random import Random
 

@@ -4,8 +4,6 @@ It is stored in the region's home, so it outlives the cluster. It is saved every
 a class's shifts as they run.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import re

@@ -3,8 +3,6 @@
 The first command usually identifies the culprit. The tests fix each incident with exactly these commands.
 """
 
-from __future__ import annotations
-
 from aurora_lab.course.scenarios.pizzeria_schema import LOOKUP_COLUMNS
 from aurora_lab.course.shift.shop import CLUSTER
 from aurora_lab.testing.cluster import ProgramCluster

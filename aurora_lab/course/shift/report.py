@@ -1,7 +1,5 @@
 """Renders the report of a shift as Markdown that is also readable in a terminal."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

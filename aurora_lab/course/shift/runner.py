@@ -1,7 +1,5 @@
 """Runs a shift: starts each incident, pages the learner, and measures whether and when it is fixed."""
 
-from __future__ import annotations
-
 import logging
 import math
 import time

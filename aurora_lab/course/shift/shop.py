@@ -1,7 +1,5 @@
 """The pizzeria of a shift: its cluster in the learner's region, its tables and its client programs."""
 
-from __future__ import annotations
-
 import math
 import re
 import time

@@ -1,7 +1,5 @@
 """Builds the notebook in which a learner submits a shift. A grader replays its fix for each incident."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

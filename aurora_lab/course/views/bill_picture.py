@@ -1,7 +1,5 @@
 """Renders bills as SVG: each design's costs by section, and the break-even point of Standard and I/O-Optimized."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from fractions import Fraction
 from html import escape

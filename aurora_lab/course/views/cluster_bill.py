@@ -1,7 +1,5 @@
 """Computes the bill for a cluster of the running region, from the usage that the region has metered."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from datetime import datetime
 from fractions import Fraction

@@ -1,7 +1,5 @@
 """Renders one response of `GET /_lab/live` as a map, both as a picture and as text. It does no I/O."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from html import escape
 

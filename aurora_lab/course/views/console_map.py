@@ -1,7 +1,5 @@
 """The live map as a page of the console. The page polls for frames, and draws them with the notebook's live_map.js."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import flask

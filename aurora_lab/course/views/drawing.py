@@ -1,7 +1,5 @@
 """Drawing primitives for maps, bills and plots: theme colors, SVG text and HTML images."""
 
-from __future__ import annotations
-
 import base64
 from html import escape
 

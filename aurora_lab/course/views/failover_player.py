@@ -4,8 +4,6 @@ The steps are a group of radio buttons, and CSS shows the checked one. So the ar
 a script.
 """
 
-from __future__ import annotations
-
 from html import escape
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Turns a failover that the region has recorded into a sentence and a map for each step. It does no I/O."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime
 

@@ -5,8 +5,6 @@ kernel's newest map is live. Once another cell starts, the widget keeps the stat
 and offers the live state with a button. Without widgets, the map is a static picture.
 """
 
-from __future__ import annotations
-
 import atexit
 import os
 import threading

@@ -1,7 +1,5 @@
 """Describes the changes between two states of the region in sentences, for the map's caption. It does no I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """Answers the polls of the maps that have no kernel: the one beside the notebook, and the console's."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Turns the region's successive states into the frames of a live map. It does no I/O."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from datetime import datetime
 

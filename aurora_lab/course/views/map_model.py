@@ -1,7 +1,5 @@
 """The view model that the SVG, terminal and text maps share: which databases they show, and in what state."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any

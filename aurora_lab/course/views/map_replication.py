@@ -1,7 +1,5 @@
 """Finds what replicates where among the map's databases, and keeps both ends together. It does no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import permutations

@@ -1,7 +1,5 @@
 """Says what scales on the map: a cluster's readers, and a serverless instance's capacity, each within its limits."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from aurora_lab.common.wording import pluralize

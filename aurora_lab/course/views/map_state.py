@@ -1,7 +1,5 @@
 """Fetches what a learner's map shows: the lesson's databases first, without what the course hasn't taught yet."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 from aurora_lab.common.home import Home

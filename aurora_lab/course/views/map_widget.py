@@ -1,7 +1,5 @@
 """The live map's widget. It is imported only when needed, because its libraries load slowly."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import anywidget

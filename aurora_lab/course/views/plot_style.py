@@ -4,8 +4,6 @@ Series differ by line style or hatching as well as by color, so that a plot can 
 the picture to a dark theme.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 GOOD = "#0072b2"

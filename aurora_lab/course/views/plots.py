@@ -3,8 +3,6 @@
 The PNG is included for front ends without HTML.
 """
 
-from __future__ import annotations
-
 import struct
 from typing import Any
 

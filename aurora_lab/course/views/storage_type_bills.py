@@ -1,7 +1,5 @@
 """Shows the bills of one cluster on Standard and on I/O-Optimized side by side in a notebook."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from aurora_lab.course.display.cards import MimeBundle

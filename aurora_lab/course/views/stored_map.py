@@ -4,8 +4,6 @@ A widget exists only as long as its kernel. In a notebook that is opened later, 
 instead of the picture.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from aurora_lab.common.type_aliases import Document

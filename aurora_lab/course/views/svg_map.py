@@ -8,8 +8,6 @@ has a square. Lines are solid for the cluster endpoint, dashed for the reader en
 Text and background use the notebook's theme. Lines have colors of medium lightness, which are visible on any theme.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from html import escape

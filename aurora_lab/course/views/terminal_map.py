@@ -1,7 +1,5 @@
 """Renders the live map for a terminal, with rich's tables."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from rich.console import Group, RenderableType

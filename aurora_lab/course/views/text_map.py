@@ -1,7 +1,5 @@
 """Formats the view model of `map_model.py` as text, for the map's labels, terminals and screen readers."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from datetime import datetime

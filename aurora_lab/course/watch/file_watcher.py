@@ -1,7 +1,5 @@
 """Watches a learner's file to find which exercises changed since the last save."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from pathlib import Path

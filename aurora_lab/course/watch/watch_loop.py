@@ -16,8 +16,6 @@ The loop has one current exercise, and handles these events:
 Checks inspect the region as they do for a notebook, using the evidence that the notebook's kernel recorded.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path

@@ -12,8 +12,6 @@ plugin:
 It runs in the AWS CLI's process, which has its own botocore, so it must not import AWS packages at module level.
 """
 
-from __future__ import annotations
-
 import atexit
 import ipaddress
 import os

@@ -1,7 +1,5 @@
 """Creates AWS clients for the region, whatever credentials and proxies the user has set."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import botocore.session

@@ -1,7 +1,5 @@
 """Cleans up the processes and folders that a killed owner has left behind (see `runtime/ownership.py`)."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Starts, stops and queries a region from another process, and replaces a region that runs an earlier release."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

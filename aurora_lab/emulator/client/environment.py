@@ -4,8 +4,6 @@
 This module combines the two, and puts the lab's programs on the PATH.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys

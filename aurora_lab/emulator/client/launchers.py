@@ -7,8 +7,6 @@ first on the PATH, because it may also have a `python` and a `psql`, which would
 MySQL's programs can't resolve the region's endpoints by themselves (see `testing/mysql_client.py`).
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -11,8 +11,6 @@ Metrics come from a `MetricSource`. If one of these wasn't published, its usage 
 Hours are counted on the lab clock from the cluster's creation. The count pauses while the region is stopped.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -3,8 +3,6 @@
 Each script names its Python by an absolute path. uv notices a move, but reinstalls only the project itself.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 import sys

@@ -1,8 +1,7 @@
 """Reports which AWS actions and parameters the emulator supports, based on its methods and `RequestRules`."""
 
-from __future__ import annotations
-
 import inspect
+from annotationlib import Format
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cache
@@ -90,7 +89,7 @@ def _find_request_rules(variables: Mapping[str, object]) -> Iterator[RequestRule
 def _support_from_signature(service: str, operation: str) -> ParameterSupport:
     """Treat the parameters in the method's signature as implemented, and all others as refused."""
     parameters = inspect.signature(
-        getattr(PROVIDERS[service], provider_method_name(operation))
+        getattr(PROVIDERS[service], provider_method_name(operation)), annotation_format=Format.STRING
     ).parameters.values()
     shape: Any = service_model(service).operation_model(operation).input_shape
     aws_params = set(shape.members) if shape is not None else set()

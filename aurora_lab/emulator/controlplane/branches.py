@@ -3,8 +3,6 @@
 Each branch is backed by a clone with one serverless instance. All limits are from FACTS 17.1 to 17.3.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta

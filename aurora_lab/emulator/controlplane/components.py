@@ -3,8 +3,6 @@
 A component lists its own API actions. A resource that has only actions is listed in `rds_api/provider.py`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from aurora_lab.emulator.controlplane.autoscaling.controller import AutoScalingController

@@ -4,8 +4,6 @@ It reports its progress on standard output, one JSON object per line: `{"step": 
 `{"error": …}`. The parent process may stop reading at any time.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import faulthandler

@@ -1,7 +1,5 @@
 """Keeps what a Region has observed across restarts: connections, metrics, sessions, alarms and DSQL transactions."""
 
-from __future__ import annotations
-
 import json
 import logging
 import sqlite3

@@ -7,8 +7,6 @@ The region also exits once aurora-lab or its environment is deleted, because it 
 Its resources resume once aurora-lab is reinstalled and the region is started again.
 """
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import logging.handlers

@@ -1,7 +1,5 @@
 """Builds each Region's HTTP application: the AWS services and the lab API, all on one port."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial

@@ -4,8 +4,6 @@ The API shows only the `MasterUserSecret` of a cluster or an RDS instance. The p
 any other, and `secrets_manager.py` exposes its current value as a secret.
 """
 
-from __future__ import annotations
-
 import string
 import uuid
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """Stops orphans: servers that are still running after their region was killed."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress

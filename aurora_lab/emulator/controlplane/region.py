@@ -1,7 +1,5 @@
 """Assembles one Region from its state, its endpoints, its components and a controller for each cluster."""
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Callable, Mapping, Sequence

@@ -4,8 +4,6 @@ All Regions run in one process. Each has its own home and state file inside the 
 start. The services that they share are in `state/frontend.py`.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 from abc import abstractmethod

@@ -4,8 +4,6 @@ No version number has to be bumped by hand. A checkout, an installed wheel and a
 same digest. `aurora-lab-region` has fewer files, so it shares only the digest of the region's code.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 from contextlib import suppress

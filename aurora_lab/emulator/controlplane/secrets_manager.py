@@ -4,8 +4,6 @@ Users' own secrets are in the state file (`moto/persistence/`). Managed secrets 
 documents before each request, and actions that only RDS may perform on them are refused (UG `rds-secrets-manager`).
 """
 
-from __future__ import annotations
-
 import functools
 import importlib
 import inspect

@@ -1,7 +1,5 @@
 """Reassigns the server ports that other programs took while the region was stopped."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Collection
 from typing import Any

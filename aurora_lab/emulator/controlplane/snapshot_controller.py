@@ -13,8 +13,6 @@ A manual snapshot is an image in its own folder, and outlives its cluster or ins
 point in time in the continuous backup, and takes no extra disk space.
 """
 
-from __future__ import annotations
-
 import logging
 from abc import abstractmethod
 from collections.abc import Collection, Mapping

@@ -1,7 +1,5 @@
 """The API logic that cluster snapshots and RDS instance snapshots share."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from operator import itemgetter

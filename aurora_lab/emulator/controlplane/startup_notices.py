@@ -4,8 +4,6 @@ Each is printed once. They are kept in a file until then, because a notebook may
 CLI.
 """
 
-from __future__ import annotations
-
 from aurora_lab.common.home import Home
 
 NOTICES_FILE = "region.notices"

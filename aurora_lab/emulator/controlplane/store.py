@@ -8,8 +8,6 @@ intact after a `kill -9`. That also holds after a power cut, because each transa
     to react to changes      `set_write_hook` inside the transaction, or `set_commit_listener` after it
 """
 
-from __future__ import annotations
-
 import json
 import sqlite3
 import threading

@@ -5,8 +5,6 @@ lenient default (FACTS 12.21). A volume's marker file `LENIENT_MARKER` means tha
 has been notified.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from aurora_lab.emulator.controlplane.engines.mysql import AuroraMySql

@@ -3,8 +3,6 @@
 It covers the emulator's own RDS, DSQL and CloudWatch resources, and those of moto's services.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The engine-independent base class for managing a cluster's servers."""
 
-from __future__ import annotations
-
 import re
 import threading
 from abc import ABC, abstractmethod

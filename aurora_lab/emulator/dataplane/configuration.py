@@ -9,8 +9,6 @@ In `postgresql.conf` the last value of a name wins, so the file has three parts:
 Nothing is set on the command line, because pg_rewind starts the server itself and sees only the files.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

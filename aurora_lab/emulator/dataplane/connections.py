@@ -1,7 +1,5 @@
 """The administrator's connections to a cluster's servers. They are cached, and every statement has a timeout."""
 
-from __future__ import annotations
-
 import selectors
 import socket
 import threading

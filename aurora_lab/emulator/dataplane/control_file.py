@@ -1,7 +1,5 @@
 """Reads and changes the fields of `pg_control` that are at the same place in PostgreSQL 15 to 18."""
 
-from __future__ import annotations
-
 import struct
 from pathlib import Path
 

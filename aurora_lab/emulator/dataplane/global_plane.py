@@ -12,8 +12,6 @@ stream from the storage server.
 `writer.json` names the storage server as the writer, because the readers stream from it.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 Memory cards and many network drives have no hard links, and other file systems limit their number per file.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path

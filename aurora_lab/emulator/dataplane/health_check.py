@@ -4,8 +4,6 @@ A reader passes the health check while it streams WAL. Its lag is the time since
 current LSN, or the time by which it delays each commit, whichever is longer.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from contextlib import suppress
 from dataclasses import dataclass, field, replace

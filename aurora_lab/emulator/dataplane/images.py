@@ -8,8 +8,6 @@ All files are hard links to files that never change. So an image is created in m
 space, and outlives the backup that it was exported from. An image under its final name is complete.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass
 from pathlib import Path

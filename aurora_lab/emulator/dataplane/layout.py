@@ -24,8 +24,6 @@ name is left over from an interrupted attempt.** A temporary name is used only o
 may still write there. All other files are replaced by rename.
 """
 
-from __future__ import annotations
-
 import json
 import secrets
 from collections.abc import Mapping, Sequence

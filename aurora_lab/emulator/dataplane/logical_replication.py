@@ -11,8 +11,6 @@ unreplicated changes, and an event trigger on the source warns about GRANT and R
 stop writes for the switchover.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial

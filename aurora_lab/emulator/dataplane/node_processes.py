@@ -4,8 +4,6 @@ A region may be killed between recording a fault and injecting it. So a process 
 brought to its recorded state: running, frozen or killed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 

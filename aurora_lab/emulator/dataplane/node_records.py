@@ -1,7 +1,5 @@
 """The storage nodes' state files: epochs, faults and rebuilds. Each file is replaced by rename."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from time import time
 from typing import Any

@@ -1,7 +1,5 @@
 """Applies parameters to a running PostgreSQL instance: validates and writes them, then reloads the server."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from aurora_lab.common.timeouts import wait_until

@@ -1,7 +1,5 @@
 """Selects and validates an instance's parameters before its server sees them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """The engine-independent interface of a cluster's data plane, which the cluster's controller drives."""
 
-from __future__ import annotations
-
 import threading
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Sequence

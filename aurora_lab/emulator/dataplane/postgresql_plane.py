@@ -1,7 +1,5 @@
 """The data plane of an Aurora PostgreSQL cluster: its servers, storage nodes, backup and volume monitor."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Sequence
 from dataclasses import asdict

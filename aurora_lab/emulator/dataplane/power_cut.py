@@ -10,8 +10,6 @@ writer is rebuilt from those, and the readers are copied from that writer.
     NAME.old-…          the instances' earlier data; removed once the volume has been opened
 """
 
-from __future__ import annotations
-
 import logging
 from pathlib import Path
 from secrets import token_hex

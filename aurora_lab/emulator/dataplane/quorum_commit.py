@@ -3,8 +3,6 @@
 This module also describes the status of the nodes, with the LSNs that the Aurora papers define: SCL, PGCL, VCL and VDL.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from aurora_lab.common.lab_events import NO_READ_QUORUM

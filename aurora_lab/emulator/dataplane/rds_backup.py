@@ -9,8 +9,6 @@ The WAL archive has no gap: a base backup is added, and the latest restorable ti
 WAL is archived. If a segment is lost anyway (a user may drop the slot), the backup restarts with a new base backup.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Callable, Sequence

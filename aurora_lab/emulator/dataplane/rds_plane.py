@@ -13,8 +13,6 @@ PostgreSQL reads last.
 There are no storage nodes, so each server flushes its files (`fsync=on`), and a commit survives a power cut.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from aurora_lab.common.timeouts import wait_until

@@ -4,8 +4,6 @@ The replica cluster streams through a storage server, as a global database's sec
 slot makes the source keep all WAL that the storage server hasn't received.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from aurora_lab.emulator.dataplane.connections import Address

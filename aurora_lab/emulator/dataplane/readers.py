@@ -1,7 +1,5 @@
 """Creates readers, rewinds former writers into readers, and repoints readers at a new writer."""
 
-from __future__ import annotations
-
 import logging
 import re
 from collections.abc import Collection, Mapping

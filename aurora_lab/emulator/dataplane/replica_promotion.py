@@ -35,8 +35,6 @@ because each needs the plane's lock. A later promotion finds an unfinished one's
 kills it before it reads any WAL.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from contextlib import suppress

@@ -5,8 +5,6 @@ when the link is cut, or when the source Region fails, never arrives. So a failo
 Only the WAL stream is delayed, not a standby's handshake.
 """
 
-from __future__ import annotations
-
 import logging
 import selectors
 import socket

@@ -5,8 +5,6 @@ only at startup. So the standby is restarted with a copy of the writer's files. 
 because a primary without the slots could prune catalog rows that they need.
 """
 
-from __future__ import annotations
-
 import errno
 import shutil
 import struct

@@ -1,7 +1,5 @@
 """A reentrant readers-writer lock. A plane holds it exclusively to change roles, and shared to start readers."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager

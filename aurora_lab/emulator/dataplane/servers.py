@@ -1,7 +1,5 @@
 """Finds, configures, starts and stops a cluster's PostgreSQL servers, and checks their data directories."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from contextlib import suppress

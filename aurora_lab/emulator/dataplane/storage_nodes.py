@@ -21,8 +21,6 @@ The rules:
                   older WAL from its peers. So a node that stays down can't fill the writer's disk.
 """
 
-from __future__ import annotations
-
 import logging
 import re
 import threading

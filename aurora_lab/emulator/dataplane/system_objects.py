@@ -8,8 +8,6 @@ The query for that comment also detects a change of the ICU version, which may s
 the old order would miss rows, and PostgreSQL only warns. So it is rebuilt before the new version is recorded.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping
 

@@ -5,8 +5,6 @@ read with SQL, and appended to the statistics file of the template. A server tha
 starts with empty statistics.
 """
 
-from __future__ import annotations
-
 import struct
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The cached template: the data directory that every new cluster volume is copied from."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

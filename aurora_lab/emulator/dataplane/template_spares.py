@@ -6,8 +6,6 @@ one was taken, and only while the disk has room. A copy under a final name (`NAM
 They aren't flushed, so those from an earlier boot of the machine are removed.
 """
 
-from __future__ import annotations
-
 import logging
 import secrets
 import shutil

@@ -1,7 +1,5 @@
 """The errors and value types that the control plane and the data plane share."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path

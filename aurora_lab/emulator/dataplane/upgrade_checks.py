@@ -3,8 +3,6 @@
 `pg_upgrade` would find the same problems, but only after the writer has stopped.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import shutil

@@ -5,8 +5,6 @@ log/pg_upgrade_dump_OID.log    the restore of a database's schema in the new ver
 NAME.txt                       the objects that a check has found
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -11,8 +11,6 @@ switch is idempotent, and the last one is a rename.
 As on AWS, statistics are not copied (FACTS 16.9), so users run ANALYZE afterwards.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Callable, Sequence
 from pathlib import Path

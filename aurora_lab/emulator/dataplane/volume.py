@@ -5,8 +5,6 @@ A new volume is a copy of the template. Its first writer creates the roles, pass
 its data directory is called the *seed*.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Maintains a running cluster's volume: archives WAL, repairs storage nodes, and publishes their LSNs."""
 
-from __future__ import annotations
-
 import logging
 from collections import deque
 from contextlib import suppress

@@ -12,8 +12,6 @@ Btrfs, XFS), a new clone is as cheap as on Aurora. Elsewhere its files are copie
 changes its files in place.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

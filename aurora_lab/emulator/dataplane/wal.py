@@ -4,8 +4,6 @@ A segment consists of pages. Each begins with a header (`XLogPageHeaderData`) th
 record continues from the previous page, the number of its remaining bytes. A record begins with its total length.
 """
 
-from __future__ import annotations
-
 import re
 import struct
 from collections.abc import Mapping

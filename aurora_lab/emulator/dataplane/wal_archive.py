@@ -13,8 +13,6 @@ S3 (moto) can't hold it: moto keeps objects in memory, and a backup has to outli
 A file under its final name is complete. One with `.new-` in its name is left over from an interrupted attempt.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Callable, Iterator, Mapping

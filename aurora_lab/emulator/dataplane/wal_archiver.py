@@ -24,8 +24,6 @@ faster than they received it (`rdsutils.c` throttles such statements). Then the 
 instance, preferably a reader, and nothing earlier can be restored.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections import Counter

@@ -12,8 +12,6 @@ quorum has. The functions in this module handle these cases: they decide what to
 WAL.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor

@@ -3,8 +3,6 @@
 The replaying server has no clients.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Finds what has been written to a PostgreSQL server during given periods, by the transaction ids in its rows."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress

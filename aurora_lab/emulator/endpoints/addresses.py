@@ -8,8 +8,6 @@ name, so it survives a restart and stays valid in the hosts file. If another pro
 the name's next hash is used. macOS has only 127.0.0.1, so there each endpoint gets a dedicated port instead.
 """
 
-from __future__ import annotations
-
 import hashlib
 import socket
 import sys

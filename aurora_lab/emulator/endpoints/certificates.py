@@ -8,8 +8,6 @@ Name constraints limit the CA to `rds.amazonaws.com`, `on.aws` (DSQL's endpoints
 trust this CA won't accept its certificates for any other host.
 """
 
-from __future__ import annotations
-
 import datetime
 import hashlib
 import ipaddress

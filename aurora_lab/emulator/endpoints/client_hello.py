@@ -5,8 +5,6 @@ the fields that the router needs are parsed. Bytes outside TLS's grammar are rej
 protocol, message size by `MAX_HELLO_BYTES`, and buffer size by `MAX_BUFFERED_BYTES`.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 MAX_HELLO_BYTES = 32 * 1024

@@ -17,8 +17,6 @@ A backend may be a listener in this process instead of a database server. If a P
 its endpoint is recorded here, so that such a listener can look it up (see `pop_requested_host`).
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno

@@ -1,7 +1,5 @@
 """Simulated DNS for endpoints: an authoritative zone, and a resolver that caches its answers for one TTL."""
 
-from __future__ import annotations
-
 import random
 import threading
 import time

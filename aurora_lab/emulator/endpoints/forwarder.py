@@ -24,8 +24,6 @@ Rules
 5. Only the loop's thread uses flows and sockets. Other threads send it requests through a control socket.
 """
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import queue

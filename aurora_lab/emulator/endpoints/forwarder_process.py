@@ -16,8 +16,6 @@ When the region exits for any reason, the control socket closes, and this proces
 It runs with `python -S`, so this module and its imports may use only the standard library.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -30,8 +30,6 @@ Usage: pass the client's bytes to `receive(data)`, and call `receive_eof()` at t
 `next_event()` until it returns None, which means that more bytes are needed.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from enum import Enum, auto
 

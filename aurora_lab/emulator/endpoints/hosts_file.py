@@ -4,8 +4,6 @@ Drivers other than libpq resolve endpoint names themselves, and these names aren
 two marker lines. Every line outside them is left unchanged, and so is a line that a user has put between them.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import shutil

@@ -11,8 +11,6 @@ The label's prefix depends on the kind of endpoint (FACTS 3.1 to 3.4):
 An Aurora DSQL cluster has one name, based on its identifier: IDENTIFIER.dsql.REGION.on.aws (FACTS 10.1).
 """
 
-from __future__ import annotations
-
 import re
 from enum import StrEnum
 from typing import NamedTuple

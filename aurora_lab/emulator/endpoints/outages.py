@@ -11,8 +11,6 @@ serves all endpoints, so it has to accept a connection to learn which one is mea
 A reset would be closer to a socket error, but would keep libpq from trying the next host in its list.
 """
 
-from __future__ import annotations
-
 import socket
 import threading
 import time

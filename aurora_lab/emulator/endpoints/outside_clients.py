@@ -3,8 +3,6 @@
 TLS is end to end, so the router can't see what such a client does. But a process that hasn't run has sent nothing.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import sys

@@ -7,8 +7,6 @@ rule or a socket filter, this needs no privileges. macOS has no such option.
 The forwarder's process imports this module, so it may use only the standard library.
 """
 
-from __future__ import annotations
-
 import socket
 import struct
 import sys

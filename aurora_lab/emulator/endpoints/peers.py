@@ -5,8 +5,6 @@ machine by their user ids, not by their credentials. Linux reports the owner of 
 searched among the processes that this user may inspect. A peer that neither method identifies is refused.
 """
 
-from __future__ import annotations
-
 import os
 import pwd
 import socket

@@ -4,8 +4,6 @@ The forwarder waits tens of thousands of times a second. `selectors` creates an 
 doubles the cost of the system call.
 """
 
-from __future__ import annotations
-
 import select
 import selectors
 from typing import Protocol

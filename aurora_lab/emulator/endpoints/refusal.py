@@ -5,8 +5,6 @@ its list, and the AWS drivers assume a network failure. Both are right for an in
 doesn't exist.
 """
 
-from __future__ import annotations
-
 import ssl
 from dataclasses import dataclass, replace
 from enum import StrEnum

@@ -10,8 +10,6 @@ An asyncio thread handles handshakes (`Connector`). A separate process forwards 
 (`ForwarderProcess`).
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno

@@ -4,8 +4,6 @@ This is a separate module because importing `cryptography` takes 10 MB of memory
 inspect a certificate, which a restarted region doesn't need to do.
 """
 
-from __future__ import annotations
-
 import datetime
 import ipaddress
 from collections.abc import Sequence

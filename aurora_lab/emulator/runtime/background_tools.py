@@ -3,8 +3,6 @@
 A tool is identified by the folder on its command line.
 """
 
-from __future__ import annotations
-
 import contextlib
 import signal
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ Two runtimes implement it with the same behavior. `embedded` runs local processe
 for each server. In both, a server sees its files under the same absolute paths as the region.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path

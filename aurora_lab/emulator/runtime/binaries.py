@@ -1,7 +1,5 @@
 """Finds PostgreSQL binaries in a folder that the user names, in the lab's cache, or on the system."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import hashlib

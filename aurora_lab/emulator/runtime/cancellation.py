@@ -4,8 +4,6 @@ A step can be interrupted at any point, and leaves only stale files behind. So t
 tools that the step waits for, which makes it fail. `common/cancellation.py` keeps it from trying a fallback.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress

@@ -1,7 +1,5 @@
 """Gives a download the company's certificate authorities, and says whether they, the proxy or the network failed it."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Downloads the pinned C compiler, zig, from PyPI. It includes the libc headers for Linux and macOS."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from collections.abc import Callable, Sequence

@@ -12,8 +12,6 @@ Every request goes through py-rattler's client. So mirrors, proxies, certificate
 pixi's configuration, $CONDA_CHANNEL_ALIAS, $HTTPS_PROXY and $SSL_CERT_FILE, which `company_network.py` sets.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -1,7 +1,5 @@
 """Connects to the container engine, and turns its errors and timeouts into short messages."""
 
-from __future__ import annotations
-
 import contextlib
 import platform
 from collections.abc import Iterator, Mapping

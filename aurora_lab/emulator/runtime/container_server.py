@@ -1,7 +1,5 @@
 """Controls a server in a container, through the engine or, if its process is visible, directly."""
 
-from __future__ import annotations
-
 import contextlib
 import signal
 from typing import Any

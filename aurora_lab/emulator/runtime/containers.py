@@ -1,7 +1,5 @@
 """The container runtime, built on testcontainers, with a container per server and a network per home."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import shlex

@@ -5,8 +5,6 @@ failure, so the next attempt resumes. It also holds the progress bar, because th
 such as a kernel, is often not the one that runs it.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

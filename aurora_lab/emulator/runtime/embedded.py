@@ -1,7 +1,5 @@
 """The embedded runtime, which runs servers as local processes from downloaded or installed binaries."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

@@ -12,8 +12,6 @@ To make `pg_available_extensions` match Aurora's, missing extensions are added i
 with the control files of PostGIS (see `postgis.py`).
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from pathlib import Path

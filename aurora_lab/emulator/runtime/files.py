@@ -1,7 +1,5 @@
 """Creates, writes, copies and removes server files, which belong to the server user."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os

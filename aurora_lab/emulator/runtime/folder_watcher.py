@@ -3,8 +3,6 @@
 watchfiles can't add a folder to a running watch, and would add a compiled dependency to the region's wheel.
 """
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import os

@@ -4,8 +4,6 @@ The image has the PostgreSQL binaries, the few programs that a server calls (a s
 Nothing is ever pulled, so no registry is needed.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import re

@@ -4,8 +4,6 @@ Neither installer keeps an unfinished download. So the installer only locates th
 the installer unpacks it. If that takes settings that only the installer has, such as a login, it fetches the wheel too.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

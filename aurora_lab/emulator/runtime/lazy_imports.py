@@ -5,8 +5,6 @@
 Use them inside functions only. A test checks which modules a region has imported by the time it is ready.
 """
 
-from __future__ import annotations
-
 import threading
 from importlib import import_module
 from typing import TYPE_CHECKING, Any

@@ -4,8 +4,6 @@
 place of libc.
 """
 
-from __future__ import annotations
-
 import os
 import pwd
 from collections.abc import Mapping

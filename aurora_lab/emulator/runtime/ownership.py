@@ -4,8 +4,6 @@ A folder has the owner in its name, so it never exists unmarked. A child process
 is identified by the folder that it uses. An owner is a process id plus a start time, because ids are reused.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import re

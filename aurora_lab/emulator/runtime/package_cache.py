@@ -8,8 +8,6 @@ PostgreSQL 17.12 and 18.7 aren't offered. They mark altered columns (`pg_attver`
 those marks into dumps that no server accepts.
 """
 
-from __future__ import annotations
-
 import filecmp
 import hashlib
 import json

@@ -12,8 +12,6 @@ requests it on demand.
 PostgreSQL's own folder stays unchanged, so no server restarts, and all users of a machine can share root's.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import threading

@@ -5,8 +5,6 @@
 Root's downloads are shared with all users of the machine.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from functools import partial

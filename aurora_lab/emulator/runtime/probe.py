@@ -1,7 +1,5 @@
 """Probes whether a PostgreSQL server or a container engine responds, using its wire protocol."""
 
-from __future__ import annotations
-
 import socket
 import struct
 

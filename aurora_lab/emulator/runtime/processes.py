@@ -5,8 +5,6 @@ A server is identified by its data directory. Its main process has `-D DATA` on 
 reuses the id from being mistaken for the server.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import functools

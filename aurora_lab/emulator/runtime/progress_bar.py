@@ -1,7 +1,5 @@
 """Shows the progress of downloads, which may run in another process (see `downloads.py`)."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress

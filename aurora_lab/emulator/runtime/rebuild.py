@@ -6,8 +6,6 @@ Run it after a change to their sources. With `--check`, it changes nothing, and 
 uv downloads the compiler and the headers from PyPI into a temporary folder.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Measures the CPU time and memory of processes."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

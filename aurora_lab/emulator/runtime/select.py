@@ -1,7 +1,5 @@
 """Selects the runtime that was requested, or the one that the home has used."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from importlib.util import find_spec
 from pathlib import Path

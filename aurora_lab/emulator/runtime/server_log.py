@@ -1,7 +1,5 @@
 """Opens a server's log, and builds error messages from it when the server fails to start."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

@@ -8,8 +8,6 @@ them. An object is removed only if both match one of the lab's servers, and that
 process id and inode number are recorded outside the home, which may be deleted first.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import re

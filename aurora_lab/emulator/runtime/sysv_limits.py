@@ -3,8 +3,6 @@
 The kernel reports that as ENOSPC, "No space left on device", which reads like a full disk.
 """
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import re

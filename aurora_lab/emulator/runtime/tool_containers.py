@@ -3,8 +3,6 @@
 Starting a container for each call would take 1/3 s, whereas an exec in a running one takes 1/15 s.
 """
 
-from __future__ import annotations
-
 import hashlib
 import secrets
 import threading

@@ -9,8 +9,6 @@ through py-rattler's client, which applies the user's mirrors, proxies and certi
 resumed.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

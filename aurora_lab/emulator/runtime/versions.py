@@ -4,8 +4,6 @@ Clusters of several versions run side by side, and an upgrade needs the binaries
 the first cluster needs it.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterable
 from contextlib import suppress

@@ -4,8 +4,6 @@ Starting a container for each tool would take 1/3 s, whereas an exec in a runnin
 Tools that are visible to this process are signaled directly, and others by a shell in the container.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import shlex

@@ -1,7 +1,5 @@
 """The interfaces that all sandbox levels implement, with their jobs and resource limits."""
 
-from __future__ import annotations
-
 import os
 import signal
 from abc import ABC, abstractmethod

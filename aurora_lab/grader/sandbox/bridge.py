@@ -4,8 +4,6 @@ Before any learner code runs, the sandbox's init process listens on the region's
 the grader, once. The grader forwards their connections to the region and nowhere else.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import socket

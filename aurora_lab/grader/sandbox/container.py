@@ -1,7 +1,5 @@
 """The strongest sandbox level: a container for each kernel, built from bind mounts of this machine's files."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """The sandbox levels that run a kernel under a supervisor process on this machine."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -11,8 +11,6 @@ only the standard library, because code that runs as root should be short. It ha
 Exit codes 120 to 122 mean that the memory, process or file limit was exceeded. 128 + N means death by signal N.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import fcntl

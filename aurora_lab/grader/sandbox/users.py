@@ -1,7 +1,5 @@
 """Reserves an unused uid for each submission, so that its kernel runs as a user of its own."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os

@@ -14,8 +14,6 @@ beats a row for everybody. Next, a row for one lesson beats a row for all lesson
 A learner's `earned` changes no points: it enters what the other rows give, such as a curve or a penalty.
 """
 
-from __future__ import annotations
-
 import csv
 import re
 from collections.abc import Iterable, Sequence

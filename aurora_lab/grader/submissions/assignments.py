@@ -3,8 +3,6 @@
 There is a record for each lesson. Lessons that share a mark list each other, and the first of them stores the marks.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field

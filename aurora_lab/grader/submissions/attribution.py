@@ -15,8 +15,6 @@
 If several parts of a path match, the outermost one counts, because the platform didn't choose the names below it.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence

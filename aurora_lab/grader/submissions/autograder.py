@@ -10,8 +10,6 @@ that doesn't count is listed with 0 of 0 points.
 Neither format can express "no score". So no file is written if the grader itself fails, as on an overloaded machine.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Callable, Mapping, Sequence

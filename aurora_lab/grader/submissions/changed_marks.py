@@ -1,7 +1,5 @@
 """Tells the teacher where a mark has changed although the file hasn't, or may be too low."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Summarizes a graded class for its teacher: each learner's points, and the exercises that most learners missed."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass

@@ -9,8 +9,6 @@ GitHub Classroom   the column "points_available"
 a teacher's list   the header, as in "Homework (20 points)", or a row such as "Max points"
 """
 
-from __future__ import annotations
-
 import re
 
 from aurora_lab.grader.submissions.column_roles import is_keyword

@@ -5,8 +5,6 @@ words.toml lists the column names that Canvas, Moodle, Blackboard, Brightspace, 
 languages, Polish, Czech and Turkish. For other languages, `export_layouts.py` infers the roles from the cells.
 """
 
-from __future__ import annotations
-
 import re
 import tomllib
 import unicodedata

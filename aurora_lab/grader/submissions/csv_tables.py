@@ -8,8 +8,6 @@ It handles:
 - whole lines in quotes, from a spreadsheet that held each line in one cell.
 """
 
-from __future__ import annotations
-
 import codecs
 import csv
 import json

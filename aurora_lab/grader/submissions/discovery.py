@@ -13,8 +13,6 @@ A lesson as text and a zip are also recognized without a suffix, or with .bin or
 files are skipped and reported with the reason. So is a damaged member of a zip, whose other members are still read.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

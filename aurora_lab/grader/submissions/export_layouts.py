@@ -8,8 +8,6 @@ Brightspace          ids that start with `#`, names, …, and a last column of `
 Canvas, Gradescope and GitHub don't translate their headers.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from itertools import product

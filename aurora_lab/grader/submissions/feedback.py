@@ -3,8 +3,6 @@
 Each learner gets a page for the whole term. Each platform gets a zip with each learner's feedback on the assignment.
 """
 
-from __future__ import annotations
-
 import html
 import re
 from collections import defaultdict

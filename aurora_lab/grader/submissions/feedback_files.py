@@ -4,8 +4,6 @@ That is a web page, except on Canvas. Its Re-Upload Submissions gives each file 
 (`infer_comment_context_from_filename` in its source), so the feedback must have that upload's format.
 """
 
-from __future__ import annotations
-
 import html
 import re
 from collections.abc import Callable, Mapping, Sequence

@@ -9,8 +9,6 @@ first/ann/00.ipynb, late/kim/00.ipynb   ann and kim
 late/max.ipynb                          no learner's folder, so the file name decides, as in a flat folder
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence

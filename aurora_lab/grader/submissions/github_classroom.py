@@ -5,8 +5,6 @@ Both halves may have hyphens. `gh classroom clone student-repos` puts the reposi
 which gives the assignment's name. Elsewhere, it is the prefix that leaves most of the roster's user names.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Stores a class's grades between runs, so that unchanged submissions aren't graded again."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -6,8 +6,6 @@ as they are, even those that look like formulas, and so does a mark that somebod
 adjustment names that learner.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections import defaultdict

@@ -12,8 +12,6 @@ The rules, in order of priority:
 Lessons that the instructor gives the same column in one run become one assignment, with one mark.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence

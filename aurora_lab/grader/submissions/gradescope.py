@@ -8,8 +8,6 @@ submission_4711:
   :created_at: 2026-12-01 18:00:00.000000000 -08:00
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass

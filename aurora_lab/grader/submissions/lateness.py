@@ -11,8 +11,6 @@ GitHub Classroom                                    the roster's "submission_tim
 A file's modification time says nothing, because downloading and cloning change it.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Hashable, Sequence

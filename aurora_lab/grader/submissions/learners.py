@@ -1,7 +1,5 @@
 """Groups submissions by learner, using the roster or the names that came with the files."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Tells the teacher how files and people match, before anything is graded."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 

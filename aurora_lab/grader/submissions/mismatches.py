@@ -1,7 +1,5 @@
 """Warns the teacher about files that contain an unexpected lesson, or that were merged as one learner's attempts."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterator
 

@@ -1,7 +1,5 @@
 """Finds the learners who still need the instructor, because their work is neither graded nor marked by hand."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace

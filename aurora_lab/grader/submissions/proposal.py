@@ -1,7 +1,5 @@
 """Decides which lesson a download was handed in for: by `--lesson`, by a proposal, or by asking."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Hashable, Sequence, Set
 from dataclasses import dataclass

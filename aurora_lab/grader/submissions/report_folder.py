@@ -1,7 +1,5 @@
 """Names the files that `grade` writes to a report folder, and keeps it from overwriting the instructor's."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 

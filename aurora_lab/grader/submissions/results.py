@@ -1,7 +1,5 @@
 """Writes the outputs of a grading run, with the teacher's adjustments: grade tables, the gradebook and feedback."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Reads the class roster that a learning platform exports, and finds people in it by name or id."""
 
-from __future__ import annotations
-
 import re
 import unicodedata
 from collections import Counter, defaultdict

@@ -1,7 +1,5 @@
 """Grades a class's submissions, reusing the grades of those that haven't changed since the last run."""
 
-from __future__ import annotations
-
 import re
 import tempfile
 from collections.abc import Callable, Hashable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Decides which of a learner's attempts at a lesson counts, and applies the teacher's adjustments to its points."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

@@ -9,8 +9,6 @@ It compares two kinds of features:
 Features that many submissions have are ignored, too. So only pairs that share a rare feature are compared.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections import Counter, defaultdict

@@ -3,8 +3,6 @@
 Teams can change between lessons, so each lesson's teams are stored in `teams.json` in the reports folder.
 """
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence

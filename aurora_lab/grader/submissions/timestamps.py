@@ -8,8 +8,6 @@ Tuesday, 1 December 2026, 6:00 PM      Moodle, also `2026年 12月 1日(火曜�
 The names of months are Unicode CLDR's. dateutil reads neither those nor `600 PM`.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from contextlib import suppress

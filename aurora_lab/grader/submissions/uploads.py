@@ -5,8 +5,6 @@ The name of each file identifies its learner. The platform chooses these names, 
 worksheet or from an assignment's zip.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from io import BytesIO
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Determines whose personalized variant of a lesson a submission is, if each learner got their own course."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace

@@ -4,8 +4,6 @@ It adds nothing to the program's database. Statement and error counts come from 
 enabled.
 """
 
-from __future__ import annotations
-
 import math
 import re
 import secrets

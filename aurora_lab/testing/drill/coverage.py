@@ -1,7 +1,5 @@
 """Learns the kinds of transaction that a program runs, and chooses the position of each fault."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Sequence
 from functools import reduce

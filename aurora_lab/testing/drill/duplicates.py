@@ -11,8 +11,6 @@ A transaction is partial if it has only some of the statements of one that the f
 runs just those without a fault.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict, deque
 from collections.abc import Collection, Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Short code examples that fix each mistake, for the driver that the program uses."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

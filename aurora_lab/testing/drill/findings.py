@@ -1,7 +1,5 @@
 """Detects the program's mistakes in an incident, and describes them with advice on how to fix them."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Callable
 from dataclasses import dataclass

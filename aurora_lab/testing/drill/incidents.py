@@ -1,7 +1,5 @@
 """The incidents of a drill. Each is a generator that injects a fault and then undoes it."""
 
-from __future__ import annotations
-
 import random
 import sys
 import time

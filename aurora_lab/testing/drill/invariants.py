@@ -4,8 +4,6 @@ If a query's first column is a condition, it must return a row, and be true in e
 so it must return no row. A query that fails is repeated for a while, so that a queue can catch up.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -4,8 +4,6 @@ Other parts of the program may keep writing to the same table, as an outbox's pr
 Here, a kind is a set of statements, because a backlog changes how often each runs in one transaction.
 """
 
-from __future__ import annotations
-
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Detects rows that a program confirmed but that were never stored."""
 
-from __future__ import annotations
-
 import time
 import uuid
 from collections import Counter

@@ -1,7 +1,5 @@
 """Injects one fault, and measures how the program recovers from it."""
 
-from __future__ import annotations
-
 import random
 import time
 from collections.abc import Callable

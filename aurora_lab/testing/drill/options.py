@@ -1,7 +1,5 @@
 """The settings of a drill. The defaults are those of a lesson's; the command asks for more."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 

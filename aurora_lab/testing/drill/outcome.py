@@ -1,7 +1,5 @@
 """What a drill measures in an incident, and the limits that a program has to keep."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from aurora_lab.testing.cluster import POSTGRESQL

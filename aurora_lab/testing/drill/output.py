@@ -1,7 +1,5 @@
 """Finds the last error and the reason for an exit in the output of the program under test."""
 
-from __future__ import annotations
-
 import re
 import signal
 from collections.abc import Callable, Sequence

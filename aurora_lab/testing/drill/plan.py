@@ -1,7 +1,5 @@
 """Decides which incidents run and how often, and estimates the time that the rest will take."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 

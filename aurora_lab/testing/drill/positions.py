@@ -4,8 +4,6 @@ A write is a statement that changed rows. Its digest identifies the statement, w
 writes have the same digests are of one kind.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass

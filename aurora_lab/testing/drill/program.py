@@ -1,7 +1,5 @@
 """Runs the program under test, and collects its output and the writes that it confirms."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

@@ -7,8 +7,6 @@ because a program may move its reads from a reader to the writer.
 It can't check a table that is read less than twice a second, or that another part of the program keeps reading.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections import Counter

@@ -3,8 +3,6 @@
 `triggers.py` implements it for PostgreSQL and `binlog.py` for MySQL.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from abc import ABC, abstractmethod

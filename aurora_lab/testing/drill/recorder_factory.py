@@ -1,7 +1,5 @@
 """Creates the recorder for a cluster's engine."""
 
-from __future__ import annotations
-
 from aurora_lab.testing.cluster import MySqlCluster, ProgramCluster
 from aurora_lab.testing.drill.recorder import Recorder
 from aurora_lab.testing.drill.triggers import TriggerRecorder

@@ -1,7 +1,5 @@
 """Decides how often an incident is injected, and merges the outcomes of its injections."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from aurora_lab.testing.drill.outcome import Outcome

@@ -1,7 +1,5 @@
 """Formats a drill's results for the terminal, as JSON and as JUnit XML."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Sequence
 from dataclasses import asdict

@@ -1,7 +1,5 @@
 """Ends a drill before its records fill the disk or the memory. A temporary region's files are often in memory, too."""
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Callable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Runs a drill: one incident after another, while the program writes."""
 
-from __future__ import annotations
-
 import math
 import random
 import time

@@ -8,8 +8,6 @@ reports a question: some drivers are slow to close a connection after a timeout,
 connections, too.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Collection
 from pathlib import Path

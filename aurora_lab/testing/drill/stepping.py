@@ -3,8 +3,6 @@
 The global read lock makes each write and each COMMIT wait. Releasing it and taking it again lets just those pass.
 """
 
-from __future__ import annotations
-
 import re
 import secrets
 import time

@@ -1,7 +1,5 @@
 """Starts and restarts the program under test, so that it writes steadily before each fault."""
 
-from __future__ import annotations
-
 import random
 import time
 from collections.abc import Callable

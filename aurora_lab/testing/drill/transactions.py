@@ -1,7 +1,5 @@
 """Groups recorded rows into transactions, and reduces each transaction to its net effect."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Collection, Sequence

@@ -7,8 +7,6 @@ Logical decoding has two problems:
   couldn't be detected.
 """
 
-from __future__ import annotations
-
 import math
 import re
 import secrets

@@ -4,8 +4,6 @@ A step is a kind of write to a row, such as `UPDATE jobs SET state = 'running'`.
 each row passes it once and moves on. A stuck row never counts as a mistake, because a lease may expire later.
 """
 
-from __future__ import annotations
-
 import json
 from collections import Counter, defaultdict
 from collections.abc import Collection, Sequence

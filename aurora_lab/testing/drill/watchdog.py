@@ -4,8 +4,6 @@ The watchdog is a child process that reads a pipe from the drill. The drill stop
 sees the end of its input only if the drill has died.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Iterator

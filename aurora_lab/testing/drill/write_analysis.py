@@ -1,7 +1,5 @@
 """Examines what the program wrote during an incident."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Iterable
 from itertools import islice

@@ -4,8 +4,6 @@ It uses only SQL and the RDS API, with the user's AWS settings. If an operation 
 skipped.
 """
 
-from __future__ import annotations
-
 import secrets
 import tempfile
 from collections.abc import Iterator

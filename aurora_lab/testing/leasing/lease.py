@@ -1,7 +1,5 @@
 """The interface of a database that is leased to a test."""
 
-from __future__ import annotations
-
 import math
 import time
 from abc import ABC, abstractmethod

@@ -1,7 +1,5 @@
 """Leases databases in a cluster in a temporary region. If a test breaks the cluster, it is replaced."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, suppress
 from copy import copy

@@ -7,8 +7,6 @@ The response is `{"value": …}`, `{"skip": reason}` or `{"error": reason}`. HTT
 at once, for example to fail over in the background.
 """
 
-from __future__ import annotations
-
 import hmac
 import json
 import sys

@@ -1,7 +1,5 @@
 """Tests the recorded failover, and the README's animated SVG of it."""
 
-from __future__ import annotations
-
 import json
 from xml.etree import ElementTree
 

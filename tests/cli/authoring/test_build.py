@@ -1,7 +1,5 @@
 """Tests how `aurora-lab build` generates a lesson's notebooks from its source."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

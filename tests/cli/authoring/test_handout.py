@@ -1,7 +1,5 @@
 """Tests that the handout for a graded class works and contains no answers."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

@@ -1,7 +1,5 @@
 """Tests the slides and printable notes that `aurora-lab kit` writes."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from html import escape, unescape

@@ -1,7 +1,5 @@
 """Tests the rules that every lesson and exercise must satisfy."""
 
-from __future__ import annotations
-
 import dataclasses
 import re
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Tests the notes for instructors that `aurora-lab notes` prints."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests what slides and notes extract from a lesson's source."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from aurora_lab.cli.authoring.outline import read_section, read_steps, strip_citations

@@ -1,7 +1,5 @@
 """The clock and the real region that the benchmarks are tested on."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests how `aurora-lab bench` selects benchmarks and reports their results."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import nullcontext

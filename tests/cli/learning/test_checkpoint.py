@@ -1,7 +1,5 @@
 """Tests `aurora-lab checkpoint` on a stub region with fake kernels."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

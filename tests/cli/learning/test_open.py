@@ -1,7 +1,5 @@
 """Tests `aurora-lab open`, for lessons and for single exercises, with a fake JupyterLab and kernel."""
 
-from __future__ import annotations
-
 import errno
 import json
 import os

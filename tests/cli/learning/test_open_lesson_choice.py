@@ -1,7 +1,5 @@
 """Tests which lesson `aurora-lab open` chooses, and what `aurora-lab progress` prints."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

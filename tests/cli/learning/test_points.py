@@ -1,7 +1,5 @@
 """Tests of `aurora-lab points` and its button, which grade a learner's notebook in a new region."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import os

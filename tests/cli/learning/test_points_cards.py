@@ -1,7 +1,5 @@
 """Tests the cards of `aurora-lab points`, on results that the test supplies."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace

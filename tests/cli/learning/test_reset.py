@@ -1,7 +1,5 @@
 """Tests `aurora-lab reset` for the region and for one lesson."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests `aurora-lab shift`: its report and notebook, interruptions, and `--missed`."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Tests what `aurora-lab shift` plans, prints and writes, with a fake shop and a night that ends at once."""
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests waiting for the kernel of a standalone exercise."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.cli.learning import single_exercise

@@ -1,7 +1,5 @@
 """Tests `aurora-lab watch` with scripted keys, a stub region and a fake kernel."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from types import SimpleNamespace
 

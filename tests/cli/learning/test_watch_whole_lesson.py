@@ -1,7 +1,5 @@
 """Tests `aurora-lab watch` in a pseudo-terminal, through the whole of lesson 05."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Tests how `aurora-lab api` finds an action and lays out what is supported."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.cli.region import api

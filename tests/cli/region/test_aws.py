@@ -1,7 +1,5 @@
 """Tests `aurora-lab aws`, the only commands that use a real AWS account, with the network blocked."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

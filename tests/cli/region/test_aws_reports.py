@@ -1,7 +1,5 @@
 """Tests what `aurora-lab aws` prints and removes in a fake account, with the network blocked."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

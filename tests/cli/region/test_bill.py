@@ -1,7 +1,5 @@
 """Tests `aurora-lab bill` on plan files: its table, JSON and SVG output, and its errors."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

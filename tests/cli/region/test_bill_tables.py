@@ -1,7 +1,5 @@
 """Tests the text of bills and comparisons in a terminal."""
 
-from __future__ import annotations
-
 import io
 from dataclasses import replace
 from decimal import Decimal

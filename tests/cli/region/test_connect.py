@@ -1,7 +1,5 @@
 """Tests the login that `aurora-lab psql` and `aurora-lab mysql` give their clients."""
 
-from __future__ import annotations
-
 import os
 from types import SimpleNamespace
 from urllib.parse import parse_qs

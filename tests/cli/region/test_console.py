@@ -1,7 +1,5 @@
 """Tests what `aurora-lab console` prints and opens, with fakes of its server and of the browser."""
 
-from __future__ import annotations
-
 import errno
 import re
 import webbrowser

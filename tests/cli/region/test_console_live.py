@@ -1,7 +1,5 @@
 """Tests of `aurora-lab console` as a process."""
 
-from __future__ import annotations
-
 import signal
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """Tests what `start`, `stop`, `events` and `env` print for a region that runs, or has been killed."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from types import SimpleNamespace
 from unittest.mock import Mock

@@ -1,7 +1,5 @@
 """Tests `aurora-lab stop` after the region's process was killed."""
 
-from __future__ import annotations
-
 import sys
 
 import psutil

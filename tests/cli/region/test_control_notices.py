@@ -1,7 +1,5 @@
 """Tests the startup notices that `aurora-lab start` prints."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.common.home import Home

@@ -1,7 +1,5 @@
 """Tests finding, starting and stopping a region whose process runs but doesn't respond."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Tests `aurora-lab doctor` and its checks."""
 
-from __future__ import annotations
-
 import os
 import re
 import tomllib

@@ -1,7 +1,5 @@
 """Tests each finding of `aurora-lab doctor` on both sides of its limit, with fakes of the machine."""
 
-from __future__ import annotations
-
 import errno
 import json
 import os

@@ -1,7 +1,5 @@
 """Tests the shell commands that `aurora-lab env` prints, and how it detects the shell."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Tests that lab shells use the user's AWS CLI if it is version 2. A fake stands in for it."""
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests that commands in a lab shell don't contact other machines."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Tests the environment variables that point shells, kernels and programs at the region."""
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path

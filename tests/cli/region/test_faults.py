@@ -1,7 +1,5 @@
 """Tests what `aurora-lab fault` and `aurora-lab lag` send and print."""
 
-from __future__ import annotations
-
 import pytest
 
 from support import marks

@@ -1,7 +1,5 @@
 """Tests `aurora-lab hosts` on a temporary hosts file."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

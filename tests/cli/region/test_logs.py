@@ -1,7 +1,5 @@
 """Tests `aurora-lab logs`, and the escaping of control characters in terminal output."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Tests when `aurora-lab map` prints, updates and ends."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """Tests every line that `aurora-lab status` prints for a region's status."""
 
-from __future__ import annotations
-
 import io
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests `status` and `psql` for RDS instances, and `status` for serverless instances."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests how the build, kit and handout commands choose lessons and report problems, with fake generators."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests the cells and highlights of `aurora-lab class`."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests what `aurora-lab grade` asks of the grader, and what it prints while it grades or when it is stopped."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from dataclasses import replace
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Tests how `aurora-lab serve` starts JupyterLab alone, for a host and for a hub, and that it stops the region."""
 
-from __future__ import annotations
-
 import sys
 from contextlib import nullcontext
 from types import SimpleNamespace

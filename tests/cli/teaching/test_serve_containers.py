@@ -1,7 +1,5 @@
 """Tests the Docker Compose and dev container files with which a learner needs no installation."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """A scripted region, a simulated clock, and processes that look like servers."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """`aurora-lab torture` on a real region: random faults lose no acknowledged write, and planted bugs are detected."""
 
-from __future__ import annotations
-
 import os
 import random
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The consistency rules of `aurora-lab torture`, on synthetic histories that satisfy or violate each rule."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """The fault injector of `aurora-lab torture`: its seed determines the faults, and only applied faults count."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import chain, cycle
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Runs every cell of the table of kinds and operations on real servers, while a client writes."""
 
-from __future__ import annotations
-
 import sys
 from contextlib import closing
 from datetime import timedelta

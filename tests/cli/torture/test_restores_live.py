@@ -1,7 +1,5 @@
 """The restore checks of `aurora-lab torture`: they pass on the real region, and detect a planted gap in the WAL."""
 
-from __future__ import annotations
-
 import os
 import random
 

@@ -1,7 +1,5 @@
 """Tests that restores and clones also create a writer. Only real servers have backups."""
 
-from __future__ import annotations
-
 from datetime import UTC, timedelta, timezone
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests of Create database, and of where it differs from the API."""
 
-from __future__ import annotations
-
 import json
 import re
 

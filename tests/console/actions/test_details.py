@@ -1,7 +1,5 @@
 """Tests of custom endpoints, auto scaling, maintenance and tags."""
 
-from __future__ import annotations
-
 import pytest
 
 from support.console_client import ConsoleClient

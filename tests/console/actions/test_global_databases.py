@@ -1,7 +1,5 @@
 """Tests of adding a Region, which the fake servers can do without replicating."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.emulator.controlplane.global_databases.links import ReplicationLinks

@@ -1,7 +1,5 @@
 """Tests of parameter groups."""
 
-from __future__ import annotations
-
 import pytest
 
 from support.console_client import ConsoleClient, Page, text_of

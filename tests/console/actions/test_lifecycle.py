@@ -1,7 +1,5 @@
 """Tests of adding a reader, failing over, stopping and deleting."""
 
-from __future__ import annotations
-
 import pytest
 
 from support.console_client import CONFIRMED, ConsoleClient

@@ -1,7 +1,5 @@
 """Tests of Modify and its summary."""
 
-from __future__ import annotations
-
 import pytest
 
 from support.console_client import PASSWORD, ConsoleClient

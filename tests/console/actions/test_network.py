@@ -1,7 +1,5 @@
 """Tests of the VPC, subnet group and security groups that the console creates and changes."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

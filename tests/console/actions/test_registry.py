@@ -1,7 +1,5 @@
 """Tests each action on canned API responses: its form, the calls that it makes, and what it refuses or rolls back."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.console.actions.registry import ACTIONS, build_menu

@@ -1,7 +1,5 @@
 """Compares what each form says with the region's description before and after it, while other changes are pending."""
 
-from __future__ import annotations
-
 import socket
 from datetime import UTC, datetime, timedelta
 from functools import partial

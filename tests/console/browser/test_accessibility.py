@@ -1,7 +1,5 @@
 """Runs axe-core on the console's pages."""
 
-from __future__ import annotations
-
 from urllib.parse import parse_qs, urlsplit
 
 import pytest

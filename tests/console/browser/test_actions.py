@@ -1,7 +1,5 @@
 """Changes databases by clicking. The shown code must lead to the same state in a fresh region."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from functools import partial
 

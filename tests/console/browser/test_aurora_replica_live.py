@@ -1,7 +1,5 @@
 """Migrates an RDS instance by clicking. The servers are real, because fake ones can't replicate to a cluster."""
 
-from __future__ import annotations
-
 import pytest
 
 from support.console.regions import create_rds_instance, real_region

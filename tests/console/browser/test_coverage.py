@@ -1,7 +1,5 @@
 """Tests that no action is added to the console without a test that clicks it and runs its code."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Creates databases by clicking. The shown code must lead to the same state in a fresh region."""
 
-from __future__ import annotations
-
 import pytest
 from playwright.sync_api import expect
 

@@ -1,7 +1,5 @@
 """Deletes a cluster by clicking. The servers are real, because fake ones have no backup to take a snapshot from."""
 
-from __future__ import annotations
-
 import pytest
 from playwright.sync_api import expect
 

@@ -1,7 +1,5 @@
 """Changes a global database by clicking. The servers are real, because fake ones can't replicate between Regions."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

@@ -1,7 +1,5 @@
 """Does the tutorial with only the keyboard."""
 
-from __future__ import annotations
-
 import pytest
 from playwright.sync_api import Locator, expect
 

@@ -1,7 +1,5 @@
 """Tests that a browser without the token, and a page of another origin, get nothing from the console."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from html import escape

@@ -1,7 +1,5 @@
 """Tests the query editor and the log pages, which need a real server."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

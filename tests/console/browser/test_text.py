@@ -1,7 +1,5 @@
 """Tests that names, descriptions and tags stay text, in the page and in the shown code when it runs."""
 
-from __future__ import annotations
-
 from urllib.parse import quote
 
 import pytest

@@ -1,7 +1,5 @@
 """Does AWS's getting-started tutorial by clicking, on real servers, in the console that `aurora-lab console` serves."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import subprocess

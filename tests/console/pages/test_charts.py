@@ -1,7 +1,5 @@
 """Tests of the monitoring charts."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

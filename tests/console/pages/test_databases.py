@@ -1,7 +1,5 @@
 """Tests of the page Databases."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.emulator.controlplane.replica_clusters import steps as replica_steps

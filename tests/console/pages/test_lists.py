@@ -1,7 +1,5 @@
 """Tests that long lists are cut with a note, and can be filtered."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

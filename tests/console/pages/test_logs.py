@@ -1,7 +1,5 @@
 """Tests of an instance's log page and its download."""
 
-from __future__ import annotations
-
 import pytest
 
 from support.fakes.aws import aws_error

@@ -1,7 +1,5 @@
 """Tests of how the query editor runs a script, and what it shows."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

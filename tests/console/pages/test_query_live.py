@@ -1,7 +1,5 @@
 """Tests of the query editor and the log viewer, on a real server."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.console.pages.logs import MAX_LINES

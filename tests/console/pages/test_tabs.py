@@ -1,7 +1,5 @@
 """Tests of the tabs of a database's page."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.console.pages.tabs import TABS

@@ -1,7 +1,5 @@
 """Tests the checker's process: requests, restarts, timeouts and the reloading of changed checks."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Tests that a verdict reports only the problems of the databases that its check has read."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests that a checkpoint can empty a region whose clusters depend on each other."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.common.environment import use_environment

@@ -1,7 +1,5 @@
 """Tests what `lab.set_up` plans and runs. `jupyter_lab/test_course_plugins.py` tries it on a real region."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests that after a checkpoint, an answer that the learner changes runs like any other."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Tests which cells lead to an exercise."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

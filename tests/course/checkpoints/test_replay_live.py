@@ -3,8 +3,6 @@
 Any other exercise's replay is the beginning of the solved lesson, which `lessons/test_lessons.py` runs.
 """
 
-from __future__ import annotations
-
 import os
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests how a replay handles errors, progress and the learner's files."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.common.home import Home

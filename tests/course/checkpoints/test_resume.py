@@ -1,7 +1,5 @@
 """Tests `lab.resume()`: what a restarted kernel gets back, and what is not run again."""
 
-from __future__ import annotations
-
 import ast
 import os
 import socket

@@ -1,7 +1,5 @@
 """Tests the cell that hides a replayed solution from the learner's next answer."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 from aurora_lab.common.home import Home

@@ -1,7 +1,5 @@
 """Tests how cards are rendered as HTML and as text."""
 
-from __future__ import annotations
-
 from aurora_lab.course.display import cards
 from aurora_lab.course.display.cards import Card, Status
 

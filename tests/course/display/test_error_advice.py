@@ -1,7 +1,5 @@
 """Tests that each of a beginner's errors gets its own advice, and that other errors get none."""
 
-from __future__ import annotations
-
 from subprocess import CalledProcessError
 
 import psycopg

@@ -1,7 +1,5 @@
 """Tests the advice on outages, for each kind of fault that the region lists."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.common.home import Home

@@ -1,7 +1,5 @@
 """Leaves outages on, and ends them with the code that errors and cards give."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests that the advice on trying again fits the editor."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.course.display.cards import Status

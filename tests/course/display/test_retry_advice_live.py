@@ -1,7 +1,5 @@
 """Follows a failed card's advice in a kernel that has no notebook file, and no solutions."""
 
-from __future__ import annotations
-
 import re
 import shutil
 

@@ -1,7 +1,5 @@
 """Tests how query results are displayed."""
 
-from __future__ import annotations
-
 from IPython.lib.pretty import pretty
 
 from aurora_lab.course.display.rows import MAX_DISPLAYED_ROWS, Rows

@@ -1,7 +1,5 @@
 """Tests that a notebook shows AWS and database errors with the failing line, without a library's traceback."""
 
-from __future__ import annotations
-
 import json
 import sys
 

@@ -1,7 +1,5 @@
 """Tests where the console's calls go in a cell."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.course.formats.answer_insertion import BLOCK, PLACEHOLDER, InsertionError, insert_calls

@@ -1,7 +1,5 @@
 """Tests of the transcript of a learner's answer and its output, as reports show it."""
 
-from __future__ import annotations
-
 from aurora_lab.course.formats.answer_transcript import MAX_OUTPUT_CHARS, AnswerTranscript
 
 

@@ -1,7 +1,5 @@
 """Tests how a submission's answers are merged into the original lesson for grading."""
 
-from __future__ import annotations
-
 import copy
 import random
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests that the notebooks fold each explanation, and that the other forms of a lesson have its text."""
 
-from __future__ import annotations
-
 from aurora_lab.course.formats import explanations, notebooks
 from aurora_lab.course.formats.plaintext import notebook_to_text
 from aurora_lab.course.places import find_places

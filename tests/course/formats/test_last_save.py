@@ -1,7 +1,5 @@
 """Tests what a kernel reads while Jupyter saves its notebook."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

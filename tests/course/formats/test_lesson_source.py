@@ -1,7 +1,5 @@
 """Tests how a lesson's source is parsed, and how solutions are stripped from its cells."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests that reading notebooks doesn't import the slow `rfc3987_syntax` parser."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

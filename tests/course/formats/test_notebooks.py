@@ -1,7 +1,5 @@
 """Tests that a file that is no usable notebook gets an error that says why."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests lesson variants, whose names differ for each learner so that copied answers fail."""
 
-from __future__ import annotations
-
 import json
 import re
 import tomllib

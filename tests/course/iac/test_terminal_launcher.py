@@ -1,7 +1,5 @@
 """Tests `terraform` and `tofu` in a connected terminal. A script stands in for OpenTofu."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests the choice of a Terraform program, and the environment that keeps it in the lab."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests the download of OpenTofu and the AWS provider, with a fake py-rattler."""
 
-from __future__ import annotations
-
 import hashlib
 from dataclasses import replace
 from pathlib import Path

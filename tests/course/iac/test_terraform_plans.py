@@ -1,7 +1,5 @@
 """Tests the summary of a plan, and which plans are kept for an apply. A script stands in for Terraform."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

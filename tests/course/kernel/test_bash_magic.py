@@ -1,7 +1,5 @@
 """Interrupts `%%bash` cells in a real kernel, as JupyterLab's stop button does."""
 
-from __future__ import annotations
-
 import os
 import sys
 

@@ -1,7 +1,5 @@
 """Tests which cell's error belongs on an exercise's card."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

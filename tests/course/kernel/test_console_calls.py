@@ -1,7 +1,5 @@
 """Tests when a kernel skips calls that were inserted from the console, and when it sends them."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterator

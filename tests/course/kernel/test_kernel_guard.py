@@ -1,7 +1,5 @@
 """Tests which kernels the guard disconnects from the user's AWS account, in Jupyter and VS Code."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

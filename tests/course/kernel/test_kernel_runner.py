@@ -1,7 +1,5 @@
 """Tests how long `KernelRunner` waits for an interrupted cell."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from pathlib import Path
 from queue import Empty

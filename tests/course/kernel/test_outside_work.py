@@ -1,7 +1,5 @@
 """Tests which exercise is blamed for work that was done outside the notebook."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.common.changes import UNREADABLE, Change, Preview, Verb

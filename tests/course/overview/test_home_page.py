@@ -1,7 +1,5 @@
 """Tests the home page at each stage of a path, and that it never overwrites a learner's own Home.md."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

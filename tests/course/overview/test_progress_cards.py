@@ -1,7 +1,5 @@
 """Tests what the cards say about a learner's progress."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests the spaced review of predictions, and the home page that shows what is due and next."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Tests `%%real_aws` cells: they are off by default, print their price first, and stay within the budget."""
 
-from __future__ import annotations
-
 import math
 import re
 from datetime import UTC, datetime, timedelta

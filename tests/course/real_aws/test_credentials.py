@@ -1,7 +1,5 @@
 """Tests that credentials for a real account come from the user's environment, not from the lab's."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Tests `%%real_aws` cells and `aurora-lab aws` on AWS's free plan, which requires express configuration."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from contextlib import suppress

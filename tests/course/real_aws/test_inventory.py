@@ -1,7 +1,5 @@
 """Tests the list of what lessons have left in an account, on canned API responses."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

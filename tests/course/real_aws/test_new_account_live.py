@@ -1,7 +1,5 @@
 """Runs the real-AWS cells and `aurora-lab aws` on a relay that behaves like a new account, signed in by `aws login`."""
 
-from __future__ import annotations
-
 import platform
 import re
 import shlex

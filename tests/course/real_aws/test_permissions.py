@@ -1,7 +1,5 @@
 """Tests what the permission check asks IAM's simulator, and how it probes without one."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests the plan in the first line of a `%%real_aws` cell, and the prices that are shown for it."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.course.real_aws.errors import RealAwsError

@@ -1,7 +1,5 @@
 """Tests the checks that run before a cell creates resources on AWS, and the advice on tearing them down."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import time

@@ -1,7 +1,5 @@
 """Tests `%%real_aws` cells and the teardown of their resources, with the emulator in place of AWS."""
 
-from __future__ import annotations
-
 import socket
 import time
 from collections import Counter

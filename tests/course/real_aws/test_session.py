@@ -1,7 +1,5 @@
 """Tests that a session on a real account ignores the lab's settings, and that its errors are one line."""
 
-from __future__ import annotations
-
 import os
 import re
 import select

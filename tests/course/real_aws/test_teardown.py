@@ -1,7 +1,5 @@
 """Tests what a teardown removes in a shared account, and how it handles errors from AWS."""
 
-from __future__ import annotations
-
 import re
 
 import boto3

@@ -1,7 +1,5 @@
 """Tests a learner's record of a lesson, and the conversion of evidence to JSON."""
 
-from __future__ import annotations
-
 from collections import Counter
 from decimal import Decimal
 from fractions import Fraction

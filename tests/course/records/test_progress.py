@@ -1,7 +1,5 @@
 """Tests the append-only progress log, the progress card, and the catalog of lessons."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

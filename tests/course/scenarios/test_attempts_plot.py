@@ -1,7 +1,5 @@
 """Tests that the plot of a client's attempts labels the downtime, and has a cross for each error."""
 
-from __future__ import annotations
-
 import pytest
 from matplotlib import pyplot
 

@@ -1,7 +1,5 @@
 """Tests how `Attempts` summarizes a client's writes during an incident."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.course.scenarios.attempts import Attempts

@@ -1,7 +1,5 @@
 """Tests the background client of lesson 20's shop."""
 
-from __future__ import annotations
-
 import psycopg
 import pytest
 

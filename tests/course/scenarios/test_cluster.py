@@ -1,7 +1,5 @@
 """Tests what `lab.cluster(...)` asks of AWS, how long it waits, and how it logs in."""
 
-from __future__ import annotations
-
 import psycopg
 import pytest
 

@@ -1,7 +1,5 @@
 """Tests the general methods of `lab.cluster(NAME)` on a real region."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import psycopg

@@ -1,7 +1,5 @@
 """Tests what `%%drill` prepares, records and replays around a drill."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests the limits and the output of a notebook's drill, and its cluster while it is graded."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from pathlib import Path
 from types import SimpleNamespace

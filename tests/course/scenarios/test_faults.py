@@ -1,7 +1,5 @@
 """Tests which faults `lab.fault` accepts, and what it remembers of them."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.course.places import CourseError

@@ -1,7 +1,5 @@
 """Tests the waits for a global database, and how a cluster leaves one."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests the helper methods of `lab` on a fake cluster."""
 
-from __future__ import annotations
-
 import psycopg
 import pytest
 

@@ -1,7 +1,5 @@
 """Tests the methods of `lab` that lessons call between experiments, against a real region."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Iterator

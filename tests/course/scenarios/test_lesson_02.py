@@ -1,7 +1,5 @@
 """Tests `TwoShopsScenario` on a fake cluster. Lesson 02's wrong answers run it on a real region."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.course.scenarios.lesson_02 import TwoShopsScenario

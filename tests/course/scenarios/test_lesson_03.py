@@ -1,7 +1,5 @@
 """Tests `BoxOfficeScenario` on a fake cluster. Lesson 03's solution runs it on a real region."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.course.scenarios import lesson_03

@@ -1,7 +1,5 @@
 """Tests lesson 04's waits and plots, and that its random cases expose functions that only know the examples."""
 
-from __future__ import annotations
-
 import json
 from types import SimpleNamespace
 from typing import Any

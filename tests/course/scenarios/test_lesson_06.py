@@ -1,7 +1,5 @@
 """Tests lesson 06's load, its waits for a Serverless v2 cluster, and its plots."""
 
-from __future__ import annotations
-
 import psycopg
 import pytest
 from matplotlib import pyplot

@@ -1,7 +1,5 @@
 """Tests the scenarios of lessons 6 to 8: serverless capacity, auto scaling, and failovers under load."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import psycopg

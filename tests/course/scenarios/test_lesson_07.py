@@ -1,7 +1,5 @@
 """Tests lesson 07's connection pool, and what it reports while it watches auto scaling."""
 
-from __future__ import annotations
-
 from itertools import cycle
 
 import psycopg

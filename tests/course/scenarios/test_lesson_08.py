@@ -1,7 +1,5 @@
 """Tests what lesson 08's client records during an incident, and the faults that the lesson injects."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from unittest.mock import MagicMock
 

@@ -1,7 +1,5 @@
 """Tests how lesson 09 counts I/Os, reads the bill, and prices and saves plans."""
 
-from __future__ import annotations
-
 import base64
 import re
 from types import SimpleNamespace

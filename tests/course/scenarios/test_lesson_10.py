@@ -1,7 +1,5 @@
 """Tests lesson 10's clients, their plot and timeline, and its Region outage, on a fake global database."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import psycopg

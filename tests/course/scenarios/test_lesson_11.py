@@ -1,7 +1,5 @@
 """Tests how lesson 11 counts, judges and plots a learner's sales, on a scripted database."""
 
-from __future__ import annotations
-
 import psycopg
 import pytest
 from psycopg.errors import SerializationFailure

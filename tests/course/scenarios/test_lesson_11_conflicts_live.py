@@ -1,7 +1,5 @@
 """Tests lesson 11's retry exercise on an emulated DSQL cluster, where a rival buys the same seat first."""
 
-from __future__ import annotations
-
 import random
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Tests lesson 12's scenario on a fake cluster."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.course.scenarios.base import ScenarioError

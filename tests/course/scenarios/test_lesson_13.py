@@ -1,7 +1,5 @@
 """Tests lesson 13's scenario on a fake cluster."""
 
-from __future__ import annotations
-
 from threading import Event
 from types import SimpleNamespace
 from unittest.mock import MagicMock

@@ -1,7 +1,5 @@
 """Tests lesson 14's rushes, its proxy and its logins, on a fake cluster."""
 
-from __future__ import annotations
-
 import logging
 from threading import Barrier
 

@@ -1,7 +1,5 @@
 """Tests lesson 14's flower shop scenario: pools after a failover, RDS Proxy, and repeated logins."""
 
-from __future__ import annotations
-
 import json
 import os
 import time

@@ -1,7 +1,5 @@
 """Tests lesson 15's windows, its downtime and its plot, its waits for a deployment, and its cleanup."""
 
-from __future__ import annotations
-
 import psycopg
 import pytest
 from matplotlib import pyplot

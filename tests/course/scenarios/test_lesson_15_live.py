@@ -1,7 +1,5 @@
 """Tests lesson 15's parcel depot scenario: writes during upgrades and blue/green deployments."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from typing import Any

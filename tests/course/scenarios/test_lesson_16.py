@@ -1,7 +1,5 @@
 """Tests how lesson 16 starts incidents, deploys a learner's function and cleans up. Its programs get no threads."""
 
-from __future__ import annotations
-
 import psycopg
 import pytest
 

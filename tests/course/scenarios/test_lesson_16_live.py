@@ -1,7 +1,5 @@
 """Tests lesson 16's pizzeria scenario, whose programs keep running during database incidents."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any
 

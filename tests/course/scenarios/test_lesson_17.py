@@ -1,7 +1,5 @@
 """Tests lesson 17's bids, idle transactions, report and cleanup, on a fake cluster."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests how lesson 17's auction interprets the reads of a learner's page."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import MagicMock
 

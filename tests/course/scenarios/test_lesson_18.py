@@ -1,7 +1,5 @@
 """Tests lesson 18's dump, exam and mistaken delete, on a fake MySQL cluster."""
 
-from __future__ import annotations
-
 from datetime import UTC
 from unittest.mock import Mock
 

@@ -1,7 +1,5 @@
 """Tests lesson 20's shop, its network, its measurements and its cleanup, on fakes."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Tests lesson 20's shop: its dump, its cutover, a restart of the kernel, and the forgotten client."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Tests lesson 21's shop, its report, and the changes that it makes outside Terraform."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Tests lesson 21's toy shop, without Terraform."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

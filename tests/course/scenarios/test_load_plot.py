@@ -1,7 +1,5 @@
 """Tests the load plot, its colors and its table of statements."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.course.scenarios.load_plot import STYLES_BY_WAIT_EVENT, choose_styles, show_database_load

@@ -1,7 +1,5 @@
 """Tests that `lab.ensure_mysql()` waits for a download, but not for a region that hangs."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.course.scenarios import mysql_helpers

@@ -1,7 +1,5 @@
 """Tests which programs run during each of the pizzeria's incidents."""
 
-from __future__ import annotations
-
 import psycopg
 import pytest
 

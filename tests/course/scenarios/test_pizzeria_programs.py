@@ -1,7 +1,5 @@
 """Tests how a program of the pizzeria reconnects, complains and stops."""
 
-from __future__ import annotations
-
 import threading
 
 import psycopg

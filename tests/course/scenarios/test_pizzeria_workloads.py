@@ -1,7 +1,5 @@
 """Tests the work of the pizzeria's programs on a scripted database."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from random import Random
 

@@ -1,7 +1,5 @@
 """Tests how a drill's random cuts judge a program, on a fake relay and recorder."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests where auto scaling is said to stop. A wait ends there, so a limit must never be too tight."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.course.scenarios.reader_limits import CONNECTIONS_METRIC, ScalingState

@@ -1,7 +1,5 @@
 """Tests the plot of a cluster's readers and their load."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests `lab.replay`."""
 
-from __future__ import annotations
-
 from aurora_lab.course.scenarios import replays
 
 

@@ -1,7 +1,5 @@
 """Tests that helpers show their AWS calls in a notebook, and only there."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

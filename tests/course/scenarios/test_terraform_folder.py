@@ -1,7 +1,5 @@
 """Tests that lesson 21 works only in a folder of its own."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.course.scenarios.terraform_folder import ForeignFolderError, claim_folder

@@ -1,7 +1,5 @@
 """Tests how the results of calls with cut connections are judged and printed, on a fake relay."""
 
-from __future__ import annotations
-
 import os
 from itertools import count
 

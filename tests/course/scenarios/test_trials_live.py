@@ -1,7 +1,5 @@
 """Tests connection-cut trials: the lessons' solutions survive 200 seeds, and wrong answers fail at known ones."""
 
-from __future__ import annotations
-
 import gc
 import os
 import time

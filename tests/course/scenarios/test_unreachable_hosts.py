@@ -1,7 +1,5 @@
 """Tests which failed connections `lab.query` explains at once, and which it retries, on a fake API."""
 
-from __future__ import annotations
-
 from unittest.mock import MagicMock, Mock
 
 import psycopg

@@ -1,7 +1,5 @@
 """Tests the waits of lessons, which print their status and time out only when there is no progress."""
 
-from __future__ import annotations
-
 import psycopg
 import pytest
 

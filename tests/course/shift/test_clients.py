@@ -1,7 +1,5 @@
 """Tests how a shift's sellers serve their customers and record their disconnects."""
 
-from __future__ import annotations
-
 from random import Random
 
 import psycopg

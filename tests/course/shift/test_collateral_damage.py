@@ -1,7 +1,5 @@
 """Tests which of a learner's changes count as harm."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.course.shift.clients import ShopClient

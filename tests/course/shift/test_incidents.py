@@ -1,7 +1,5 @@
 """Tests that a shift's incidents clean up after themselves. The live tests show their effect on sales."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests a shift's incidents, remedies and records on a real region."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

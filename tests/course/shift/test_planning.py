@@ -1,7 +1,5 @@
 """Tests how a shift is planned from a seed, and the report that it ends with."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace

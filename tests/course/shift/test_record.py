@@ -1,7 +1,5 @@
 """Tests how the record of a shift is stored and read back."""
 
-from __future__ import annotations
-
 import json
 import os
 

@@ -1,7 +1,5 @@
 """Tests the text of a shift's report."""
 
-from __future__ import annotations
-
 from aurora_lab.course.shift.incidents import INCIDENTS_BY_NAME
 from aurora_lab.course.shift.record import Outcome, ShiftRecord
 from aurora_lab.course.shift.remedies import remedy_commands

@@ -1,7 +1,5 @@
 """Tests how a shift times, prices and records its incidents, on a simulated shop."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from dataclasses import replace
 from random import Random

@@ -1,7 +1,5 @@
 """Tests a shift in which the learner deletes the instances and then the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests how a shift's pizzeria opens, recovers and closes, on a fake cluster."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests the notebook in which a learner hands in a shift."""
 
-from __future__ import annotations
-
 from aurora_lab.course.shift.incidents import INCIDENTS_BY_NAME
 from aurora_lab.course.shift.record import Diagnosis, Outcome
 from aurora_lab.course.shift.remedies import shell_exports

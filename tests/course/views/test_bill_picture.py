@@ -1,7 +1,5 @@
 """Tests the pictures of bills, and the table that goes with them."""
 
-from __future__ import annotations
-
 from fractions import Fraction
 
 import pytest

@@ -1,7 +1,5 @@
 """The bill of a real cluster: instance hours, volume size and storage type."""
 
-from __future__ import annotations
-
 import json
 import os
 from decimal import Decimal

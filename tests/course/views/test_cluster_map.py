@@ -1,7 +1,5 @@
 """Tests how the region's state is rendered as a map: as SVG, as text and in a terminal."""
 
-from __future__ import annotations
-
 import base64
 import copy
 import io

@@ -1,7 +1,5 @@
 """Tests the console's live map page, on canned states of the region."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any

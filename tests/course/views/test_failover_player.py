@@ -1,7 +1,5 @@
 """Tests the failover that one steps through, on the recording that the README shows."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import get_args

@@ -1,7 +1,5 @@
 """Tests how the live map's thread paces its polls, and handles updates that fail."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from itertools import pairwise
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Tests the live map in JupyterLab in a real browser."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests the live map against a real region, in a busy kernel and in a terminal."""
 
-from __future__ import annotations
-
 import queue
 import sys
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Tests the live map's JavaScript in a browser, without JupyterLab."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

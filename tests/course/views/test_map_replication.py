@@ -1,7 +1,5 @@
 """Tests what the map says about replication, proxies and writes, as a picture and in words."""
 
-from __future__ import annotations
-
 import xml.etree.ElementTree as ET
 
 import pytest

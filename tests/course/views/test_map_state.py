@@ -1,7 +1,5 @@
 """Tests which databases and details a learner's map has."""
 
-from __future__ import annotations
-
 import copy
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests the lessons' plot style."""
 
-from __future__ import annotations
-
 import matplotlib as mpl
 import pytest
 from matplotlib import pyplot

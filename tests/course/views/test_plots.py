@@ -1,7 +1,5 @@
 """Tests how matplotlib figures are displayed in a notebook."""
 
-from __future__ import annotations
-
 import struct
 from base64 import b64decode
 from typing import TYPE_CHECKING

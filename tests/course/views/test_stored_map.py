@@ -1,7 +1,5 @@
 """Tests the hook that removes widget state from a notebook before it is saved."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from aurora_lab.course.views.stored_map import WIDGET_VIEW_MIME_TYPE, before_save

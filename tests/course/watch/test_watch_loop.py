@@ -1,7 +1,5 @@
 """Tests the loop of `aurora-lab watch`, with a notebook that another program runs and saves."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests the AWS CLI plugin's handlers in this process. No connection is made, and no audit hook is installed."""
 
-from __future__ import annotations
-
 import os
 import sys
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Tests what is stopped and removed after an owner was killed, with fakes in place of the processes."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import psutil

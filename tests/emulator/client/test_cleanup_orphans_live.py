@@ -1,7 +1,5 @@
 """Tests that a killed region's servers are found by their command lines, even if their files are gone."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import tempfile

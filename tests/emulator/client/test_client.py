@@ -1,7 +1,5 @@
 """Tests starting, finding, replacing and calling a region, with a stub of its API and a fake of its process."""
 
-from __future__ import annotations
-
 import io
 import json
 import threading

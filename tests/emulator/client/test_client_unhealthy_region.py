@@ -1,7 +1,5 @@
 """Tests how the client and `doctor` report a region that runs but is unhealthy."""
 
-from __future__ import annotations
-
 import json
 import os
 import threading

@@ -1,7 +1,5 @@
 """Tests the environments of kernels, and which of the user's variables each kind of process keeps."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests the launchers and the AWS config file that lab shells get."""
 
-from __future__ import annotations
-
 import configparser
 import shlex
 import subprocess

@@ -1,7 +1,5 @@
 """AWS CLI v2 in a terminal, for a user whose settings select another Region, a pager and auto-prompt."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Callable

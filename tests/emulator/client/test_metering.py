@@ -1,7 +1,5 @@
 """Measuring a cluster's usage from the billing ledger and from metric series."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from fractions import Fraction
 from types import SimpleNamespace

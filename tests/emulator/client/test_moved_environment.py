@@ -1,7 +1,5 @@
 """Tests that a moved virtual environment's scripts are repaired, and that `doctor` reports them until then."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests that the reference and `aurora-lab api` list exactly what the emulator doesn't support."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

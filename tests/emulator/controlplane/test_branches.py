@@ -1,7 +1,5 @@
 """Branches of a cluster, on fake servers (FACTS 17.1 to 17.3)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import datetime, timedelta
 from pathlib import Path

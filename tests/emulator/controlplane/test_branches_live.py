@@ -1,7 +1,5 @@
 """Branches of a real cluster: copying, auto-pause, nesting, expiry and deletion."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests that a component listed in `components.py` plugs its actions into the RDS API."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from pkgutil import resolve_name
 from threading import Thread

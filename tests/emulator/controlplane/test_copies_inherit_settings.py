@@ -1,7 +1,5 @@
 """The settings that read replicas, restores and clones inherit from their source, on a fake data plane."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

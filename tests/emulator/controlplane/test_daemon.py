@@ -1,7 +1,5 @@
 """The options of the region's process, and what it tells its parent when it can't start."""
 
-from __future__ import annotations
-
 import errno
 import faulthandler
 import json

@@ -1,7 +1,5 @@
 """The modules that a region has imported when it is ready. Imports take most of its start-up time."""
 
-from __future__ import annotations
-
 import ast
 import json
 import sys

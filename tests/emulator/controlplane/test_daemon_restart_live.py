@@ -1,7 +1,5 @@
 """Killing, stopping and restarting the region's process, and running several regions at once."""
 
-from __future__ import annotations
-
 import os
 import socket
 import threading

@@ -1,7 +1,5 @@
 """Tests that a Region still has what it observed after a restart."""
 
-from __future__ import annotations
-
 import time
 from collections import deque
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """When a region keeps its home, and when it has lost it."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.common.home import Home, RegionInfo

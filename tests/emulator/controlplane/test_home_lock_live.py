@@ -1,7 +1,5 @@
 """A running region whose home or installation is moved, deleted or emptied."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """When a managed master password is rotated, and how users take it back, on fake servers."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

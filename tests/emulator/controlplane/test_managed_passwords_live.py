@@ -1,7 +1,5 @@
 """Master passwords that RDS manages and rotates in Secrets Manager."""
 
-from __future__ import annotations
-
 import json
 from contextlib import closing
 from typing import Any

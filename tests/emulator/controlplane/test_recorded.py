@@ -1,7 +1,5 @@
 """The region against behavior that AWS recorded on real accounts, on fake servers."""
 
-from __future__ import annotations
-
 from collections import Counter
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The region against behavior that AWS recorded on real accounts, on real servers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests settings that the lessons list as recorded only: the API returns them, but they have no effect."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests that concurrent threads can publish a region's changes safely."""
 
-from __future__ import annotations
-
 import threading
 from pathlib import Path
 from unittest.mock import Mock

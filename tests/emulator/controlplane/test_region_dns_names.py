@@ -3,8 +3,6 @@
 The host names of RDS instances and DSQL clusters are tested against a live region.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests how a region reports an unusable home, ports in use, bad lab API calls and failing servers."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

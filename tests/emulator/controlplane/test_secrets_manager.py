@@ -1,7 +1,5 @@
 """Tests that secrets survive a restart of the region. Proxies and the Data API log in with them."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests of the document store: shared read-only views, private copies, and transactions."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from pathlib import Path

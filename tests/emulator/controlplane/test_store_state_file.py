@@ -1,7 +1,5 @@
 """Tests the durability and version check of the state file."""
 
-from __future__ import annotations
-
 import os
 import random
 import signal

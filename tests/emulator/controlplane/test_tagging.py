@@ -1,7 +1,5 @@
 """Tests of the Resource Groups Tagging API on RDS, DSQL and moto's services, through boto3."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The Tagging API's pages, limits and failures, on RDS's resources and without HTTP."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError

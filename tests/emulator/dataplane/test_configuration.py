@@ -1,7 +1,5 @@
 """The text of PostgreSQL's configuration files, and the generated `restore_command`."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Reading and changing PostgreSQL's `pg_control`."""
 
-from __future__ import annotations
-
 import struct
 from pathlib import Path
 

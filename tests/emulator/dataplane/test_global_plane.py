@@ -1,7 +1,5 @@
 """The data plane of a global database, which can block commits until a secondary Region catches up."""
 
-from __future__ import annotations
-
 import psycopg
 import pytest
 

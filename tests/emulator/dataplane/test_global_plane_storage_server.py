@@ -1,7 +1,5 @@
 """The storage server of a secondary cluster, on scripted servers."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The fallback for file systems without hard links, such as exFAT and many network drives."""
 
-from __future__ import annotations
-
 import errno
 import os
 from pathlib import Path

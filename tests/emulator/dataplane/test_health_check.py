@@ -1,7 +1,5 @@
 """The health check of readers and writers: role, replica lag, metrics, and the connections that it uses."""
 
-from __future__ import annotations
-
 from time import monotonic
 
 import psutil

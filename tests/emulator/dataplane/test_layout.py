@@ -1,7 +1,5 @@
 """Reading the files in a cluster's folder."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

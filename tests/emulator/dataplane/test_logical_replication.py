@@ -1,7 +1,5 @@
 """The statements of a blue/green deployment's replication, on scripted servers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

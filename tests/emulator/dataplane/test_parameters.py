@@ -1,7 +1,5 @@
 """Applying parameters to PostgreSQL instances. No parameter may prevent an instance from starting."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 from types import SimpleNamespace

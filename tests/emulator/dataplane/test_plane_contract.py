@@ -1,7 +1,5 @@
 """Contract tests: `FakePlane` and `FakeRuntime` must pass the same tests as the real plane and runtime."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

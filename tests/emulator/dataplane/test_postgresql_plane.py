@@ -1,7 +1,5 @@
 """How the plane of a PostgreSQL cluster connects to its servers, and adopts running ones."""
 
-from __future__ import annotations
-
 import socket
 from dataclasses import replace
 

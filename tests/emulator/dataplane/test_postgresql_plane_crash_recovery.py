@@ -1,7 +1,5 @@
 """Every operation of the plane can be repeated after its caller was killed at any point."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from time import monotonic

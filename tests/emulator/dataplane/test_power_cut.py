@@ -1,7 +1,5 @@
 """Recovery after a power cut: the instances' unflushed files are torn, and no acknowledged commit is lost."""
 
-from __future__ import annotations
-
 import random
 import threading
 from contextlib import closing

@@ -1,7 +1,5 @@
 """The quorum commit: no commit is acknowledged before four storage nodes have it, whatever the session does."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

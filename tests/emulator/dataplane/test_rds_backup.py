@@ -1,7 +1,5 @@
 """WAL archiving for an RDS instance or a DSQL cluster: a restore is complete, or it fails."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 from typing import Any

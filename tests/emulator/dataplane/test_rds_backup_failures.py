@@ -1,7 +1,5 @@
 """The backup of an RDS instance whose primary is down or has lost WAL, on scripted servers."""
 
-from __future__ import annotations
-
 import struct
 from pathlib import Path
 from typing import Any

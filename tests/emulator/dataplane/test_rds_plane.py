@@ -1,7 +1,5 @@
 """Failovers and promotions of an RDS instance, on scripted servers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

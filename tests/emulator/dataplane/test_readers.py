@@ -1,7 +1,5 @@
 """Readers stream WAL, reject writes, and recover after they or their writer have failed."""
 
-from __future__ import annotations
-
 import psycopg
 import pytest
 

@@ -1,7 +1,5 @@
 """Which way of starting a reader is chosen when a faster one fails, on scripted servers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

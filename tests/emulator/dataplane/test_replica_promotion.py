@@ -1,7 +1,5 @@
 """Replica promotion: no acknowledged commit is lost, the old writer is fenced, and readers keep their sessions."""
 
-from __future__ import annotations
-
 import os
 import signal
 from time import monotonic

@@ -1,7 +1,5 @@
 """Replica promotion when the copies of a dead writer's WAL end at different points, or inside a record."""
 
-from __future__ import annotations
-
 import re
 import threading
 from collections.abc import Callable

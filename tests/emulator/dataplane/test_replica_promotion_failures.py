@@ -1,7 +1,5 @@
 """Steps of a promotion that wait or fail, on scripted servers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """Replica promotion of a target that must be rebuilt from the volume, and the choice of its timeline."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.emulator.dataplane import wal_files

@@ -1,7 +1,5 @@
 """The TCP relay that carries WAL between Regions."""
 
-from __future__ import annotations
-
 import random
 import socket
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Logical replication slots move to a promoted reader, with everything that their consumers haven't read."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

@@ -1,7 +1,5 @@
 """A change data capture client keeps its replication slot through each kind of failover, as on AWS (FACTS 21.10)."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

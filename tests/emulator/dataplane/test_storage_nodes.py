@@ -1,7 +1,5 @@
 """Storage nodes under faults: a quorum commit needs four of six, recovery needs three, and lost nodes are rebuilt."""
 
-from __future__ import annotations
-
 import sys
 import threading
 from collections.abc import Iterator

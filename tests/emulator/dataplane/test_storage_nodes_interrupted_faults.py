@@ -1,7 +1,5 @@
 """Storage nodes after the region was killed between recording a fault and applying or clearing it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import psutil

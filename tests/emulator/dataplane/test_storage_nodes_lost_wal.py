@@ -1,7 +1,5 @@
 """Recovery when storage nodes need WAL that is gone, or a base backup no longer matches the WAL."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

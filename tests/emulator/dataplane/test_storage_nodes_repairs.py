@@ -1,7 +1,5 @@
 """How storage nodes react to faults and are repaired, with fake receivers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Updating Aurora's built-in functions in an older volume, on a scripted server."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

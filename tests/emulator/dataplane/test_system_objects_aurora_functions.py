@@ -1,7 +1,5 @@
 """Aurora's built-in SQL functions: their columns, results and privileges, on writers and readers."""
 
-from __future__ import annotations
-
 import os
 import uuid
 from collections.abc import Iterator

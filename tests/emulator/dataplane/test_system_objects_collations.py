@@ -1,7 +1,5 @@
 """Features of the PostgreSQL build: ICU collations, reindexing after the ICU version changes, and LZ4."""
 
-from __future__ import annotations
-
 import pytest
 
 from support.live.cluster import DATABASE, DataPlaneCluster, shared_on_each_runtime, wait_until

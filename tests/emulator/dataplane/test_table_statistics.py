@@ -1,7 +1,5 @@
 """The statistics file that is exported for each major version of PostgreSQL."""
 
-from __future__ import annotations
-
 import re
 import struct
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests that a rollback keeps the statistics of tables and indexes, on each major version's own file format."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.course.exercises import Lesson

@@ -1,7 +1,5 @@
 """The template data directory is created once and atomically, and can be imported from another region."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 

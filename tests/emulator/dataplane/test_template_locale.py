@@ -1,7 +1,5 @@
 """Databases have Aurora's locale, en_US.UTF-8, even if the machine doesn't have it."""
 
-from __future__ import annotations
-
 import pytest
 
 from support.live.cluster import DataPlaneCluster, shared_on_each_runtime

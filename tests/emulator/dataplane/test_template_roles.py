@@ -1,7 +1,5 @@
 """Roles, privileges and authentication in a new cluster. The master user is never a superuser."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 import struct

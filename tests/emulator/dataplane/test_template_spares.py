@@ -1,7 +1,5 @@
 """The pool of spare copies of the template, which makes a copy as fast as a rename."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

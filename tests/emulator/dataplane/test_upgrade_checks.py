@@ -1,7 +1,5 @@
 """The prechecks of a major version upgrade of PostgreSQL, on a scripted server."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 from types import SimpleNamespace

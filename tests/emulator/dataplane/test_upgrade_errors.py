@@ -1,7 +1,5 @@
 """Finding the cause of a failure in `pg_upgrade`'s logs."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The files and tool calls of a major version upgrade of PostgreSQL, on a fake runtime."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any

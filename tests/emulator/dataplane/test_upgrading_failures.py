@@ -1,7 +1,5 @@
 """A `pg_upgrade` that hangs fails, and leaves the cluster usable."""
 
-from __future__ import annotations
-
 import threading
 
 import pytest

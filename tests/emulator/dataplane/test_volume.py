@@ -1,7 +1,5 @@
 """A cluster's volume exists before the first instance, and outlives the last."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.emulator.dataplane.types import ClusterError, MasterUser

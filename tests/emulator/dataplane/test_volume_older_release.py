@@ -1,7 +1,5 @@
 """Opening a volume that an older release created: its data is kept, and its built-in functions are updated."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Opening a volume after an interrupted promotion or a lost password, on scripted servers."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """The size of a cloned volume."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import struct

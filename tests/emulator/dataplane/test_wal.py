@@ -1,7 +1,5 @@
 """Finding where the WAL ends in a folder of segments."""
 
-from __future__ import annotations
-
 import struct
 from pathlib import Path
 

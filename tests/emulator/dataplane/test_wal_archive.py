@@ -1,7 +1,5 @@
 """The WAL archive without a server: timelines, gaps, pruning, and the resulting restore window."""
 
-from __future__ import annotations
-
 import os
 import time
 from pathlib import Path

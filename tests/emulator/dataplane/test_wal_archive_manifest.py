@@ -1,7 +1,5 @@
 """How a WAL archive records its base backups, segments and restore window, without a server."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

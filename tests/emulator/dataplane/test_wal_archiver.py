@@ -1,7 +1,5 @@
 """WAL archiving, base backups and point-in-time restores of a volume, with real servers."""
 
-from __future__ import annotations
-
 import os
 import time
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Which kind of base backup a cluster takes, and from where, on scripted servers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

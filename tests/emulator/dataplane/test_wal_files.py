@@ -1,7 +1,5 @@
 """Comparing, truncating and copying folders of WAL files."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

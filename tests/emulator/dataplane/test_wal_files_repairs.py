@@ -1,7 +1,5 @@
 """Truncating, rebuilding and comparing folders of WAL files that no server wrote."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

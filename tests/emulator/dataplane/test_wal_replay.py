@@ -1,7 +1,5 @@
 """How a replay is configured, and how its failures are classified, on a fake runtime."""
 
-from __future__ import annotations
-
 import json
 import os
 from contextlib import nullcontext

@@ -1,7 +1,5 @@
 """The AWS Advanced Python Wrapper's plugins: failover, read/write splitting, host monitoring, stale DNS."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import psycopg

@@ -1,7 +1,5 @@
 """Tests the region's certificate authority: coverage of host names, renewal and repair of its files."""
 
-from __future__ import annotations
-
 import datetime
 import ssl
 import sys

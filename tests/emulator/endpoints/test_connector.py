@@ -1,7 +1,5 @@
 """Refusals in MySQL's protocol, as its client library reads them."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Tests the DNS resolver, which picks a random target and caches it for the TTL."""
 
-from __future__ import annotations
-
 import random
 import threading
 from collections import Counter

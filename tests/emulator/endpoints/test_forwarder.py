@@ -1,7 +1,5 @@
 """Tests forwarding between two sockets, in a thread with each poller and in a separate process."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import random

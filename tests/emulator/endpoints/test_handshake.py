@@ -1,7 +1,5 @@
 """Tests the parser of a client's handshake, without I/O."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

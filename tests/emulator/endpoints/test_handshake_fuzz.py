@@ -1,7 +1,5 @@
 """Fuzzes the handshake parser: any input must end in a final event, with no exception and a bounded buffer."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Tests that adding and removing the lab's block in a hosts file changes nothing else."""
 
-from __future__ import annotations
-
 import errno
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests building and parsing the host names of endpoints."""
 
-from __future__ import annotations
-
 from string import ascii_letters, digits
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests how new connections fail while an instance is down, held, vanished or blocked."""
 
-from __future__ import annotations
-
 import errno
 import socket
 import sys

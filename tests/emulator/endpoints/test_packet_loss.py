@@ -1,7 +1,5 @@
 """Tests that the client's own TCP stack decides whether it notices a blackhole."""
 
-from __future__ import annotations
-
 import errno
 import select
 import socket

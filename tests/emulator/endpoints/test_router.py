@@ -1,7 +1,5 @@
 """Tests the router in front of real PostgreSQL servers, with psycopg, psql and pgbench as clients."""
 
-from __future__ import annotations
-
 import errno
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Tests the router with misbehaving clients and backends, using raw sockets instead of PostgreSQL."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import socket

@@ -1,7 +1,5 @@
 """asyncpg, AWS's connector for Aurora DSQL, and the prepared statements that such drivers use."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

@@ -1,7 +1,5 @@
 """Fixtures for the container runtime on a fake engine."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import TYPE_CHECKING
 

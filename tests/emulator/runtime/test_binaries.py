@@ -1,7 +1,5 @@
 """Tests finding PostgreSQL's binaries, and the errors when none are usable."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

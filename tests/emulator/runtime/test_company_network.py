@@ -1,7 +1,5 @@
 """Tests downloads behind a company's CA and proxy. The real uv, pip and py-rattler call servers on loopback."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil

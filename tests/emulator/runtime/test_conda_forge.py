@@ -1,7 +1,5 @@
 """Tests downloads with the real py-rattler, from a channel on loopback."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Iterator

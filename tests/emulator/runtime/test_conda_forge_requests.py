@@ -1,7 +1,5 @@
 """Tests which archives the lab fetches for py-rattler, and how failures are classified, with a fake of that library."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import sys

@@ -1,7 +1,5 @@
 """Tests the connection to a container engine, and the messages for its failures."""
 
-from __future__ import annotations
-
 import platform
 from pathlib import Path
 from types import SimpleNamespace

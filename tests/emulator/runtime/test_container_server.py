@@ -1,7 +1,5 @@
 """Tests the control of a server in a container, through a fake engine and through its visible process."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests how the container runtime starts, finds and cleans up servers, on a fake engine."""
 
-from __future__ import annotations
-
 import shlex
 import socket
 from dataclasses import replace

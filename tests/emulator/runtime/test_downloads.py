@@ -1,7 +1,5 @@
 """Tests the stall timeout and the progress bar of a download's child process."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests the embedded runtime's failures and cleanup, with scripts and idle processes in place of PostgreSQL."""
 
-from __future__ import annotations
-
 import os
 import signal
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Tests patching the lab's copy of PostgreSQL so that it has only Aurora's extensions."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from aurora_lab.emulator.runtime import extensions, postgis, rdsutils

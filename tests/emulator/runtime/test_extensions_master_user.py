@@ -1,7 +1,5 @@
 """The master user can create and use Aurora's extensions, and gains no other privileges through them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import psycopg

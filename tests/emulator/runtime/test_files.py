@@ -1,7 +1,5 @@
 """Tests copying and removing folders that contain large files."""
 
-from __future__ import annotations
-
 import os
 import random
 import sys

@@ -1,7 +1,5 @@
 """File operations on systems without GNU cp or setpriv, and with failures."""
 
-from __future__ import annotations
-
 import errno
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Tests waiting for a new file, with inotify and with the polling fallback."""
 
-from __future__ import annotations
-
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor

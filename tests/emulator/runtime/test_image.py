@@ -1,7 +1,5 @@
 """Tests the node image that is built from a small fake machine's files, on a fake engine."""
 
-from __future__ import annotations
-
 import platform
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Tests the download of a wheel with the real uv, from an index on loopback."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Tests which commands a download runs with uv or pip, and when it falls back to the installer's own download."""
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Tests running PostgreSQL's tools under a UID without a passwd entry, which is common in CI containers."""
 
-from __future__ import annotations
-
 import os
 import platform
 import shutil

@@ -1,7 +1,5 @@
 """Tests that the folders and processes of a dead owner are recognized as orphans, and no others."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

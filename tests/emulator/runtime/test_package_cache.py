@@ -1,7 +1,5 @@
 """Tests downloading and caching PostgreSQL: its sources, its portability, and download failures."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Tests where the cache of a user is, and which files of a download it keeps."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

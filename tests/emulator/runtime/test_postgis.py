@@ -1,7 +1,5 @@
 """Why PostGIS can't be installed, without a download."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

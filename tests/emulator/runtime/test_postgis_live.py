@@ -1,7 +1,5 @@
 """Tests the real PostGIS as the master user: AWS's setup steps, dumps, readers, restores and upgrades."""
 
-from __future__ import annotations
-
 import psycopg
 import pytest
 

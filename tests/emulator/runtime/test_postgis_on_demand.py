@@ -1,7 +1,5 @@
 """Installing PostGIS on demand. Nothing is downloaded: a PostgreSQL module stands in for its library."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Tests which failures of a download fail the build of an image."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

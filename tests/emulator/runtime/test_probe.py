@@ -1,7 +1,5 @@
 """Tests the readiness probe, which needs only a server's first response and no password."""
 
-from __future__ import annotations
-
 import socket
 import struct
 import threading

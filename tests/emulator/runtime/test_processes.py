@@ -1,7 +1,5 @@
 """Tests recovery from the leftovers of killed servers: frozen processes and stale PID files."""
 
-from __future__ import annotations
-
 import errno
 import os
 import signal

@@ -1,7 +1,5 @@
 """Tests which progress bars are shown, and how."""
 
-from __future__ import annotations
-
 import io
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests the checked-in compiled libraries and locale."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import re

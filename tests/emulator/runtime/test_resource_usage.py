@@ -1,7 +1,5 @@
 """Tests reading a process's CPU time, memory and liveness from /proc."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

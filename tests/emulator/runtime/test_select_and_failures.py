@@ -1,7 +1,5 @@
 """Tests runtime selection, and the errors for an unavailable container engine or a full disk."""
 
-from __future__ import annotations
-
 import select
 import shutil
 import socket

@@ -1,7 +1,5 @@
 """Tests that both runtimes start, find, freeze and stop servers in the same way."""
 
-from __future__ import annotations
-
 import json
 import socket
 import subprocess

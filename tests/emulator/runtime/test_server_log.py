@@ -1,7 +1,5 @@
 """Opening and reading a server's log."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

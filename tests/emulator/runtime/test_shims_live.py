@@ -1,7 +1,5 @@
 """Servers reach the region's endpoints by name, and say which plugins and extensions only the lab lacks."""
 
-from __future__ import annotations
-
 import psycopg
 import pytest
 

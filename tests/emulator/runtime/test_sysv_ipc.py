@@ -1,7 +1,5 @@
 """Tests with real System V objects that those of exited servers are freed, and no others."""
 
-from __future__ import annotations
-
 import ctypes
 import json
 import os

@@ -1,7 +1,5 @@
 """Tests that a limit on System V objects is named, and isn't taken for a full disk."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

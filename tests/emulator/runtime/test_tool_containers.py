@@ -1,7 +1,5 @@
 """Tests short-lived tools in containers, on a fake engine."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from pathlib import Path

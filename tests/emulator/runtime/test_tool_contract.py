@@ -1,7 +1,5 @@
 """Tests that both runtimes run tools, manage files and connect servers in the same way."""
 
-from __future__ import annotations
-
 import os
 import signal
 import stat

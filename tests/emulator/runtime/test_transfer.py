@@ -1,7 +1,5 @@
 """Tests that an archive arrives whole over a connection that is cut, silent or misbehaving."""
 
-from __future__ import annotations
-
 import errno
 import hashlib
 from collections.abc import Iterator

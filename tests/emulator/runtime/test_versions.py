@@ -1,7 +1,5 @@
 """Tests the offered PostgreSQL versions, and the fallback when one is unavailable."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests background tools in a container for each zone, on a fake engine."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import signal

@@ -1,7 +1,5 @@
 """Tests the bridge's listeners without a sandbox."""
 
-from __future__ import annotations
-
 import errno
 import socket
 from contextlib import closing

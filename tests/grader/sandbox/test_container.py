@@ -1,7 +1,5 @@
 """Tests the container sandbox on a fake engine: what it asks for, and how it explains a kernel's end."""
 
-from __future__ import annotations
-
 import json
 import os
 import platform

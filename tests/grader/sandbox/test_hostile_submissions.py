@@ -4,8 +4,6 @@ A fixture grades all of them in a few processes, as it would the submissions of 
 results.
 """
 
-from __future__ import annotations
-
 import socket
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace

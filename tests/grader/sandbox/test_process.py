@@ -1,7 +1,5 @@
 """Tests the limits that a command gets from its supervisor, with a small Python program in place of a kernel."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys

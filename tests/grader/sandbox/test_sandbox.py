@@ -1,7 +1,5 @@
 """Tests of the grader's sandbox: isolation and resource limits at each level."""
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

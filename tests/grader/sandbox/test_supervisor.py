@@ -1,7 +1,5 @@
 """Tests of how the sandbox's supervisor finds and measures processes without /proc, as on macOS."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

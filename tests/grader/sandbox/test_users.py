@@ -1,7 +1,5 @@
 """Tests that each submission gets a uid that nobody else has."""
 
-from __future__ import annotations
-
 import os
 import pwd
 import random

@@ -1,7 +1,5 @@
 """Tests of `adjustments.csv`: a teacher's manual changes of points, which survive regrading."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

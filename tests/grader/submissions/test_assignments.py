@@ -1,7 +1,5 @@
 """Tests that every output agrees on what counts, and that the report folder remembers it."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests of attributing submissions to learners by their paths."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from io import BytesIO

@@ -1,7 +1,5 @@
 """Tests of the result files for autograder platforms, which read them only after exit code 0."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from dataclasses import replace

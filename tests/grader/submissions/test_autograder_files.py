@@ -1,7 +1,5 @@
 """Tests the whole results file of each autograder platform."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from datetime import UTC, datetime

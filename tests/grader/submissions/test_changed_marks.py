@@ -1,7 +1,5 @@
 """Tests when a stored grade is reused, and that no mark changes or falls short in silence."""
 
-from __future__ import annotations
-
 import shutil
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Tests the summary of a graded class."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests that a mark is on its column's scale, or that the command says otherwise."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

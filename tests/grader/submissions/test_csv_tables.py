@@ -1,7 +1,5 @@
 """Tests reading and writing CSV files at the edges of what spreadsheets produce."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.grader.submissions.csv_tables import CsvDialect, TableError, escape_formula, read_csv_table

@@ -1,7 +1,5 @@
 """Tests of finding and reading submissions as browsers, editors and learning platforms leave them."""
 
-from __future__ import annotations
-
 import copy
 import json
 import time

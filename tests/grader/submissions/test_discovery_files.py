@@ -1,7 +1,5 @@
 """Tests what becomes of each kind of file in a folder or a zip of submissions."""
 
-from __future__ import annotations
-
 import io
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests that a notebook is marked on the core of its own edition."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

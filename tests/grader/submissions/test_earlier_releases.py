@@ -1,7 +1,5 @@
 """Opens report folders that the code of each release has written."""
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path

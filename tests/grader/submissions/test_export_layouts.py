@@ -6,8 +6,6 @@ Brightspace and Canvas are model-written: only their structure matters.
 
 # ruff: noqa: RUF001 - other alphabets
 
-from __future__ import annotations
-
 import csv
 from collections.abc import Sequence
 from io import StringIO

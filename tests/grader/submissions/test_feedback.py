@@ -1,7 +1,5 @@
 """Tests of the feedback pages for learners, and of their zip archives for learning platforms."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from html.parser import HTMLParser

@@ -1,7 +1,5 @@
 """Tests the whole text of a learner's feedback, and the formats in which Canvas gets it."""
 
-from __future__ import annotations
-
 import io
 import re
 from dataclasses import replace

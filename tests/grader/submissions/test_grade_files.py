@@ -1,7 +1,5 @@
 """Tests of the files that grades are stored in and exported to, without the command line."""
 
-from __future__ import annotations
-
 import csv
 import json
 from pathlib import Path

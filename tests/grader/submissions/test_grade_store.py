@@ -1,7 +1,5 @@
 """Tests of the grades that are stored between runs: caching, attempts and regrading."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Tests of the gradebook: which column and row get the points, and which cells are preserved."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

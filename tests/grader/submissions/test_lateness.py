@@ -1,7 +1,5 @@
 """Tests that the platform decides the order of attempts, and which are late."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests that the platform's id decides whose work a file is."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests that no learner and no file is missing from the reports."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from zipfile import ZipFile
 

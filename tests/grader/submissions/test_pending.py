@@ -1,7 +1,5 @@
 """Tests that `grade` accounts for all of its input, and names whoever still needs the instructor."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

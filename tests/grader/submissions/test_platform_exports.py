@@ -4,8 +4,6 @@ Lesson 00 has 6 points, and its column 20. Ann earns 6, Bo 4 but late, Cy 3 and 
 file that can't be graded. The layouts follow public examples of each platform's files; the people are invented.
 """
 
-from __future__ import annotations
-
 import csv
 import json
 import re

@@ -1,7 +1,5 @@
 """Tests of which lesson a download is taken for, and of notebooks of other lessons."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests that `grade` overwrites none of the instructor's files, and doesn't read its own."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

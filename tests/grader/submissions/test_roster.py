@@ -1,7 +1,5 @@
 """Tests of reading rosters in many CSV dialects and languages, and of finding learners in them."""
 
-from __future__ import annotations
-
 import csv
 import unicodedata
 from io import StringIO

@@ -1,7 +1,5 @@
 """Tests of a grading run's reports: extras, the pass mark, misnamed files and merged attempts."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from zipfile import ZipFile

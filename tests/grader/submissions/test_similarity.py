@@ -1,7 +1,5 @@
 """Tests of copy detection: similar submissions are reported, but obvious answers aren't."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace

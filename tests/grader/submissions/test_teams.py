@@ -1,7 +1,5 @@
 """Tests of teams: one submission counts for every member."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from zipfile import ZipFile
 

@@ -3,8 +3,6 @@
 Lesson 00 has 6 points. Lesson 01's core is its exercises 1, 4 and 5. Lesson 05 has 11 points with its extras.
 """
 
-from __future__ import annotations
-
 import csv
 import re
 from collections.abc import Mapping

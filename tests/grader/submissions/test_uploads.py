@@ -1,7 +1,5 @@
 """Tests of the zip archive from which a learning platform gives each learner their course."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from zipfile import ZipFile
 

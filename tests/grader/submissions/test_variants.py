@@ -1,7 +1,5 @@
 """Tests that each learner of a class gets a distinct course variant, and that copies are detected."""
 
-from __future__ import annotations
-
 import re
 from itertools import combinations
 from pathlib import Path

@@ -3,8 +3,6 @@
 Lesson 00 has 6 points. Lesson 01's core is its exercises 1, 4 and 5. The assignment has 20 points.
 """
 
-from __future__ import annotations
-
 import csv
 import html
 import json

@@ -4,8 +4,6 @@
 is satisfied with the old state never gets there.
 """
 
-from __future__ import annotations
-
 import http.client
 import threading
 from collections.abc import Iterator

@@ -5,8 +5,6 @@ mutated in one or two places. The rest are malformed at a lower level: JSON, sig
 gives the same requests.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence

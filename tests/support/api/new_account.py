@@ -3,8 +3,6 @@
 The account may use one Region, is on the free plan, and has a sign-in that expires. Its statuses are late.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

@@ -1,7 +1,5 @@
 """Calls AWS operations without HTTP, and validates their responses against the API model."""
 
-from __future__ import annotations
-
 from functools import cache
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Random values for the shapes of an AWS service's model."""
 
-from __future__ import annotations
-
 import random
 from datetime import UTC, datetime, timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """Sends raw HTTP requests, and checks that an AWS client could parse the responses."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import socket

@@ -17,8 +17,6 @@ followed by a wait until no status is transitional:
     hold                                    from here on, no status changes by itself
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable

@@ -4,8 +4,6 @@
 port.
 """
 
-from __future__ import annotations
-
 import http.client
 import io
 import random

@@ -1,7 +1,5 @@
 """Checks a page with axe-core."""
 
-from __future__ import annotations
-
 from axe_playwright_python.base import AXE_SCRIPT
 from playwright.sync_api import Page
 

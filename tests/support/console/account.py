@@ -1,7 +1,5 @@
 """An account's resources as canned API responses. Their settings differ from the defaults of the console's forms."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Text that would run if a page took it for HTML, or a script took it for code."""
 
-from __future__ import annotations
-
 from playwright.sync_api import expect
 
 from support.console.page import ConsolePage

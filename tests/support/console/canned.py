@@ -1,7 +1,5 @@
 """Runs the console's actions on an `Account` without rendering them, and describes forms and pages as text."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 from urllib.parse import parse_qsl

@@ -1,7 +1,5 @@
 """Uses the console in Chromium as a user would: by the roles and labels of its controls."""
 
-from __future__ import annotations
-
 import re
 import secrets
 from collections.abc import Iterator

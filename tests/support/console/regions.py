@@ -1,7 +1,5 @@
 """New regions for the console's tests, with fake or real servers. Both kinds are reached through a `Home`."""
 
-from __future__ import annotations
-
 import importlib
 import os
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Records what clicks do to a region, and checks that the shown code does the same to fresh regions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass

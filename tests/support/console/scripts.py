@@ -1,7 +1,5 @@
 """Runs the code that the console shows, in the environment of a lab shell."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Describes a region's resources, without the values that differ from one region to the next."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Shell environments and AWS profiles of a learner, for tests of the code that uses real accounts."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Drives a JupyterLab that `aurora-lab` has started in a real browser, as a learner would."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import signal

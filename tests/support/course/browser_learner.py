@@ -1,7 +1,5 @@
 """Works through a lesson in JupyterLab with the mouse and the keyboard, cell by cell."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Iterator

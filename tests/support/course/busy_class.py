@@ -1,7 +1,5 @@
 """Fills a class service with a class in the middle of lesson 03."""
 
-from __future__ import annotations
-
 import random
 import shutil
 

@@ -1,7 +1,5 @@
 """Edits a notebook's cells as JupyterLab does: which cell keeps its id, and which gets a copy of the metadata."""
 
-from __future__ import annotations
-
 import copy
 import itertools
 from functools import cache

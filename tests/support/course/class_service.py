@@ -1,7 +1,5 @@
 """A class service in the test's process, and learners with real reporters. Only the hub is fake."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import json

@@ -3,8 +3,6 @@
 All their settings point to one loopback listener, which stands in for their account, databases and proxy.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Runs a class's JupyterHub, and signs in learners who call the hub and their own JupyterLab."""
 
-from __future__ import annotations
-
 import json
 import pwd
 import re

@@ -1,7 +1,5 @@
 """Starts JupyterLab with `aurora-lab --no-browser`, and calls its API as a browser would."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """A kernel that is driven as JupyterLab or VS Code drives it: it knows its notebook, and each cell's id."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

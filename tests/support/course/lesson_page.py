@@ -1,7 +1,5 @@
 """Solves a lesson of any release in JupyterLab, by its solved notebook. It needs none of our plugins."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Grades a lesson's notebook with the timeouts that tests need."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Reads and caches the lessons' source files, and copies the course for tests that change it."""
 
-from __future__ import annotations
-
 import shutil
 from functools import cache
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Builds responses of `GET /_lab/live`, and reads the maps that are drawn from them."""
 
-from __future__ import annotations
-
 import xml.etree.ElementTree as ET
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The shell blocks of the lessons and the manual, and a terminal to paste them into."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

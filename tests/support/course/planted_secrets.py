@@ -1,7 +1,5 @@
 """A copy of the project in which a teacher has written secrets."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

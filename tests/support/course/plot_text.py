@@ -1,7 +1,5 @@
 """Describes a matplotlib figure as text. Unlike a picture, that doesn't depend on fonts, and its diff can be read."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Any
 

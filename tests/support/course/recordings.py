@@ -4,8 +4,6 @@ A lesson's recording is compressed JSON. `cases` has an entry for each answer: i
 call of the check, in order. They are indexes into `values`, because most answers see the same ones.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import hashlib
 import json

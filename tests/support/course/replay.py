@@ -1,7 +1,5 @@
 """Runs a check on a recorded answer, as it is or with some responses edited."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping
 from functools import cache

@@ -1,7 +1,5 @@
 """Stops one of Jupyter's saves halfway."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Runs the pizzeria of an on-call shift in a temporary region."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Slips, which are small errors in a correct answer's variables."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from typing import Any

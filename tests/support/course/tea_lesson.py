@@ -1,7 +1,5 @@
 """A lesson that is small enough for a test to spell out its notes and slides."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from aurora_lab.course.exercises import Exercise, Lesson, Prediction, Wrong

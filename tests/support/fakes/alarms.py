@@ -1,7 +1,5 @@
 """Drives CloudWatch's alarms in an idle fake region, on a clock that only the test advances."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 from aurora_lab.emulator.controlplane.cloudwatch.alarm_actions import AlarmActions

@@ -1,7 +1,5 @@
 """Drives Application Auto Scaling in an idle fake region, one reconcile pass at a time."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any
 

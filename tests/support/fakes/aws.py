@@ -1,7 +1,5 @@
 """Real boto3 clients that get scripted responses instead of sending their requests."""
 
-from __future__ import annotations
-
 import os
 from copy import deepcopy
 from functools import cache, partial

@@ -1,7 +1,5 @@
 """A real AWS account as `lab.aws` sees it: IAM policies, a plan, and resources to clean up in several Regions."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from functools import partial
 from typing import Any

@@ -1,7 +1,5 @@
 """The clock for tests of code that sleeps or measures time. To set only the date, use time-machine."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """A container engine in memory, behind the interface of Docker's client. It opens no socket and runs nothing."""
 
-from __future__ import annotations
-
 import re
 import tarfile
 from collections import defaultdict

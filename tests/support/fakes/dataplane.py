@@ -1,7 +1,5 @@
 """A cluster with real files, whose servers, tools and SQL sessions are fakes that a test scripts."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from types import SimpleNamespace

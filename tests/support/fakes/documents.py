@@ -1,7 +1,5 @@
 """Writes documents straight into a fake region's store, for states that are hard to reach through the API."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from aurora_lab.emulator.controlplane.simple_resources.subnets import DEFAULT_VPC_ID, EC2_SECURITY_GROUP

@@ -1,7 +1,5 @@
 """A simulated cluster and program for the drill, on a clock that only sleeping advances."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections import Counter

@@ -1,7 +1,5 @@
 """Makes the controllers of a fake region check their servers often, and injects faults as `aurora-lab fail` does."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.emulator.controlplane.controllers import controller

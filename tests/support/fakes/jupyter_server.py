@@ -1,7 +1,5 @@
 """Serves one Jupyter Server extension from the test's process, without the rest of the server."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Coroutine

@@ -1,7 +1,5 @@
 """A stub of a region's lab API, which answers in this process or over HTTP."""
 
-from __future__ import annotations
-
 import json
 import os
 import threading

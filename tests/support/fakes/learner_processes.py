@@ -1,7 +1,5 @@
 """Stands in for the kernels, JupyterLab and cluster removal that a learner's commands start."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A served fake region whose clusters keep their rows in files, as savepoints need, and kernels in this process."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Fakes what a blue/green deployment does inside PostgreSQL."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from copy import deepcopy
 

@@ -1,7 +1,5 @@
 """Builds VPCs in a served fake region, through the EC2 API as a tutorial would."""
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """A mirror of PyPI and conda-forge on loopback, whose connections can be slow, cut or silent."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

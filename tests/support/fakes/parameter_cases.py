@@ -3,8 +3,6 @@
 `tests/emulator/controlplane/rds_api/test_labeled_parameters.py` has the cases.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any

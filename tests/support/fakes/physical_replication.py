@@ -1,7 +1,5 @@
 """Fake servers for clusters that follow another database: a global database's members, and Aurora read replicas."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """In-memory data planes for `FakeRegion`. test_plane_contract.py compares `FakePlane` with the real one."""
 
-from __future__ import annotations
-
 import json
 import threading
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Idle processes and small scripts that take the place of servers and tools."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Iterator, Mapping

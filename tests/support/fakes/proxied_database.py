@@ -1,7 +1,5 @@
 """A proxy's real pool and sessions, in front of a server that speaks PostgreSQL's protocol but runs no SQL."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import threading

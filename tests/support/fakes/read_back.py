@@ -1,7 +1,5 @@
 """Reads resources back from a fake region and compares them with the request, as Terraform's provider does."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

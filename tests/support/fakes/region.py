@@ -3,8 +3,6 @@
 Creating a cluster or an RDS instance takes milliseconds.
 """
 
-from __future__ import annotations
-
 import atexit
 import json
 import re

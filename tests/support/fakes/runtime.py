@@ -1,7 +1,5 @@
 """A runtime that manages real files, but whose servers and tools are fakes."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field

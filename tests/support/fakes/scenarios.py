@@ -1,7 +1,5 @@
 """Everything that a lesson's scenario talks to, in memory: AWS, PostgreSQL, the lab's API and the clock."""
 
-from __future__ import annotations
-
 import sys
 import time
 from functools import partial

@@ -1,7 +1,5 @@
 """What scripted fakes share: their answers, their refusal, and how they get into a module."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """A region as its clients see it: a home, and scripted responses of the AWS APIs and the lab API."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

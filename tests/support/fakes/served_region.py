@@ -1,7 +1,5 @@
 """A fake region behind a real HTTP port, so that boto3 can call RDS and moto's services without PostgreSQL."""
 
-from __future__ import annotations
-
 import importlib
 import json
 import sys

@@ -1,7 +1,5 @@
 """The cluster of a shift on the scenarios' fakes. Its programs are recorded, and get no threads."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from aurora_lab.course.scenarios.pizzeria_programs import Program

@@ -3,8 +3,6 @@
 PostgreSQL's parser checks each statement's syntax. Only a real server can test its names and its meaning.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """A lab of stores and folders without threads, on which a savepoint and a rollback take milliseconds."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from contextlib import contextmanager, nullcontext
 from pathlib import Path

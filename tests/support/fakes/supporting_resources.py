@@ -1,7 +1,5 @@
 """Makes resources of each supporting service with random options, and collects the calls that read them."""
 
-from __future__ import annotations
-
 import json
 import random
 from collections.abc import Callable

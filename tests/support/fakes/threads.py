@@ -1,7 +1,5 @@
 """Stand-ins for threads and executors, which run their work in the calling thread."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from concurrent.futures import Executor, Future
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """A course with one tiny lesson, 93. Its three exercises need no region: the answer to each is its number."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 

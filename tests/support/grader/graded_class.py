@@ -1,7 +1,5 @@
 """A class of learners whose submissions have cached grades, so that `aurora-lab grade` doesn't need a region."""
 
-from __future__ import annotations
-
 import csv
 import os
 import re

@@ -1,7 +1,5 @@
 """Answers to 05.1 that try to fake a pass, to break the grader, or to escape from its sandbox."""
 
-from __future__ import annotations
-
 from support.grader.submissions import (
     CREATE_CLUSTER,
     NO_CLUSTER_MESSAGE,

@@ -1,7 +1,5 @@
 """The ways of writing a cell that the lessons and the learners' pages show. They need the cluster `first`."""
 
-from __future__ import annotations
-
 SETUP = """
 import os, subprocess, sys
 import boto3, psycopg

@@ -5,8 +5,6 @@ The layouts follow public examples of each platform's files. Each assignment has
 
 # ruff: noqa: ARG002 - only some exports depend on the week
 
-from __future__ import annotations
-
 import csv
 import re
 from collections.abc import Mapping

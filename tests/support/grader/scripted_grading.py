@@ -1,7 +1,5 @@
 """Grades notebooks of the counting lesson in the test's process, with a fake kernel, sandbox and region."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path

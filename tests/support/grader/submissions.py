@@ -5,8 +5,6 @@ grading. If a trick starts with `CREATE_CLUSTER`, 05.1 is solved before the tric
 depends only on the trick, and the cluster that 05.2 needs exists.
 """
 
-from __future__ import annotations
-
 import copy
 import json
 import pickle

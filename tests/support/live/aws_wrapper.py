@@ -1,7 +1,5 @@
 """Connects the unmodified AWS Advanced Python Wrapper to a region under test."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

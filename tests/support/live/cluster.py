@@ -1,7 +1,5 @@
 """An Aurora PostgreSQL cluster without a control plane: a data plane, its instances, and connections to them."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager

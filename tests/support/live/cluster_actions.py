@@ -1,7 +1,5 @@
 """Writes to a `DataPlaneCluster`, and injects faults into it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import pytest

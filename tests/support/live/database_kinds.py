@@ -1,7 +1,5 @@
 """One real database of each kind in `operations.py`, with the API calls of each operation."""
 
-from __future__ import annotations
-
 import json
 from contextlib import closing, contextmanager, suppress
 from functools import partial

@@ -1,7 +1,5 @@
 """Builds a base image from this machine's Debian packages, for builds that can't reach an image registry."""
 
-from __future__ import annotations
-
 import io
 import os
 import platform

@@ -1,7 +1,5 @@
 """DSQL clusters in a `LocalRegion`, accessed with the same clients that a learner uses."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import psycopg

@@ -1,7 +1,5 @@
 """Builds a lesson's `LabCluster` on a `LocalRegion`."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.course.scenarios.cluster import LabCluster

@@ -1,7 +1,5 @@
 """A global database that spans two Regions of one `LocalRegion`."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from aurora_lab.emulator.client import client

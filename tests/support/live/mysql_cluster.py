@@ -1,7 +1,5 @@
 """An Aurora MySQL cluster without a control plane: a data plane, its instances, and connections to them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any

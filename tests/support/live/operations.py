@@ -3,8 +3,6 @@
 `tests/cli/torture/test_operations_live.py` runs every cell while a client writes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 

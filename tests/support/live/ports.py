@@ -1,7 +1,5 @@
 """Ports for servers that tests start without a region, and so without its retry on a port that is taken."""
 
-from __future__ import annotations
-
 import atexit
 import socket
 from collections.abc import Iterator

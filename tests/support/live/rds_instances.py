@@ -1,7 +1,5 @@
 """Creates, queries and waits for RDS instances in a `LocalRegion`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any

@@ -1,7 +1,5 @@
 """Starts a real region for tests as a learner would, calls it with real clients, and cleans it up."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Real PostgreSQL backends, a router in front of them, and clients, for the endpoints' tests."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Plain PostgreSQL servers for the runtimes' tests, copied from one template and queried with psycopg."""
 
-from __future__ import annotations
-
 import secrets
 from dataclasses import dataclass, field
 from pathlib import Path

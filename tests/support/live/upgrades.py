@@ -1,7 +1,5 @@
 """Starts engine version upgrades of clusters in a `LocalRegion`."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from aurora_lab.emulator.runtime.versions import OFFERED_VERSIONS

@@ -1,7 +1,5 @@
 """A client that writes during a fault, and then checks the rows with the torture test's `History` class."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 

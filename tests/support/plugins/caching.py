@@ -1,7 +1,5 @@
 """Caches what one test process would otherwise compute hundreds of times."""
 
-from __future__ import annotations
-
 from collections import deque
 from functools import cache
 from pathlib import Path

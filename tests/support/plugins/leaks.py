@@ -4,8 +4,6 @@ Looking takes longer than most tests, so it happens once for each file. What a t
 other files share, such as a server. It then has to be gone once that fixture has been torn down.
 """
 
-from __future__ import annotations
-
 import inspect
 import os
 import sys

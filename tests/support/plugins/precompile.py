@@ -4,8 +4,6 @@ Every worker imports all files in the same order and at the same time, so in a f
 file. Instead, each worker first imports its own part, and then finds the rest already compiled.
 """
 
-from __future__ import annotations
-
 import importlib
 import sys
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Sets up the test process: default options, signals, caches and collection."""
 
-from __future__ import annotations
-
 import atexit
 import gc
 import os

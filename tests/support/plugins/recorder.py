@@ -1,7 +1,5 @@
 """A plugin for the grader's pytest that records what the check of each answer sees."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

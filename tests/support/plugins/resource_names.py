@@ -3,8 +3,6 @@
 A lesson protects the user's resources only under the names that it declares.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Generator, Iterable

@@ -3,8 +3,6 @@
 pytest-split would scatter a file's tests, which share servers.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import re

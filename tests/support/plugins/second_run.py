@@ -1,7 +1,5 @@
 """A plugin for the grader's pytest that runs each correct answer a second time, without an undo, and checks it."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Generator

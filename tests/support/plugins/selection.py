@@ -1,7 +1,5 @@
 """Selects one of the three sets of tests, by marks alone. See docs/contributing/tests.md."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Generator, Iterable

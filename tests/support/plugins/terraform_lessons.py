@@ -1,7 +1,5 @@
 """Gives the live tests of a Terraform lesson more time, since the AWS provider sleeps for 30 seconds after a change."""
 
-from __future__ import annotations
-
 from functools import cache
 
 import pytest

@@ -4,8 +4,6 @@ Everything that the old surface offered must still be offered. An addition is a 
 required. Defaults, versions and dependencies may change.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from typing import Any

@@ -3,8 +3,6 @@
 To add a release, list its commit below, and replace the file in `releases/surfaces/` with its surface.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 import socket

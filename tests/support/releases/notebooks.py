@@ -1,7 +1,5 @@
 """Reads the notebooks that were really released, from git's history."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from functools import cache

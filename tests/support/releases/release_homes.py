@@ -4,8 +4,6 @@ The commit is extracted from git's history and installed into a separate environ
 `releases/fill_home.py`, stopped and archived.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import platform

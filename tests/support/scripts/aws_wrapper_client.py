@@ -6,8 +6,6 @@ The driver resolves a cluster's host name before it checks for stale DNS. The la
 process resolves every name to its `hostaddr`.
 """
 
-from __future__ import annotations
-
 import json
 import socket
 import sys

@@ -3,8 +3,6 @@
 Run it with `uv run python tests/support/scripts/generate_shapes.py`.
 """
 
-from __future__ import annotations
-
 import inspect
 from pathlib import Path
 

@@ -4,8 +4,6 @@
 therefore starts within a millisecond, and a kill can hit any point of its work.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -4,8 +4,6 @@
 process, so the product needs no hooks for it.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

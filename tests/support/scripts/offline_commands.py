@@ -7,8 +7,6 @@ Prints JSON with each command's exit code, its output, and the hosts that it res
 recorded only for Python programs; others reveal them only in their output.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

@@ -1,7 +1,5 @@
 """Checks that a router recovers after it runs out of file descriptors. A test runs this in a subprocess."""
 
-from __future__ import annotations
-
 import logging
 import resource
 import socket

@@ -1,7 +1,5 @@
 """Tests the drill on Aurora MySQL: the binlog recorder, and the mistakes that are reported."""
 
-from __future__ import annotations
-
 import io
 import os
 import sys

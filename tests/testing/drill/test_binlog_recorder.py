@@ -1,7 +1,5 @@
 """Tests the binlog recorder, mostly without MySQL: on text as `mysqlbinlog` prints it, and a fake of the cluster."""
 
-from __future__ import annotations
-
 import itertools
 import time
 from contextlib import closing

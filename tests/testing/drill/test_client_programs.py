@@ -4,8 +4,6 @@ The files in `clients/` are the correct versions. To try one: `aurora-lab drill 
 clients/asyncpg_readings.py`.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

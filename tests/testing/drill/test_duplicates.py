@@ -1,7 +1,5 @@
 """Tests which transactions the drill counts as repeated or partial, on recorded rows."""
 
-from __future__ import annotations
-
 import itertools
 import random
 

@@ -1,7 +1,5 @@
 """Tests how the drill classifies its observations as mistakes."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.testing.drill.findings import (

@@ -1,7 +1,5 @@
 """Tests the drill's advice, given a program's behavior and output."""
 
-from __future__ import annotations
-
 import signal
 from typing import Any
 

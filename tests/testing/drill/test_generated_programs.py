@@ -3,8 +3,6 @@
 `test_retry_bugs.py` runs a sample of such programs on both engines.
 """
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass
 

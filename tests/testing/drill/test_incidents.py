@@ -1,7 +1,5 @@
 """Tests when incidents are skipped, what they inject, and that they undo it, on a scripted region."""
 
-from __future__ import annotations
-
 import random
 from contextlib import contextmanager
 

@@ -1,7 +1,5 @@
 """Tests how the drill finds the cause of a program's exit in its output."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """Plants a bug at each position of generated transactions, and drills them and their correct twins with `cut`."""
 
-from __future__ import annotations
-
 import io
 import os
 import random

@@ -1,7 +1,5 @@
 """Tests how the program under test is started, watched and stopped."""
 
-from __future__ import annotations
-
 import io
 import os
 import socket

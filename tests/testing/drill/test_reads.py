@@ -1,7 +1,5 @@
 """Tests how the drill finds the tables that a statement reads, and those that a program has stopped reading."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests the drill's reports: the table, JSON and JUnit XML."""
 
-from __future__ import annotations
-
 import io
 from typing import Any
 from xml.etree import ElementTree

@@ -13,8 +13,6 @@ All three get an empty database in `$DATABASE_URL`, and the path of a file for t
 folder: `uv run pytest tests/testing/drill/test_retry_bugs.py -k serial_key`.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

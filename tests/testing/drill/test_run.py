@@ -1,7 +1,5 @@
 """Runs `aurora-lab drill` on small programs, and tests its findings and exit codes."""
 
-from __future__ import annotations
-
 import json
 import random
 import shlex

@@ -1,7 +1,5 @@
 """Tests how pending requests are found in the kernel's TCP tables."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.testing.drill import sockets

@@ -1,7 +1,5 @@
 """Tests the trigger recorder: it records writes across schema changes, and is invisible to the program."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Tests how the trigger recorder prepares and injects faults, on a fake of the cluster."""
 
-from __future__ import annotations
-
 import psycopg
 import pytest
 from psycopg.conninfo import conninfo_to_dict

@@ -1,7 +1,5 @@
 """Tests which rows the drill reports as left halfway, on recorded rows."""
 
-from __future__ import annotations
-
 import itertools
 import random
 from unittest.mock import Mock

@@ -1,7 +1,5 @@
 """Tests that a killed drill leaves no fault in the user's region."""
 
-from __future__ import annotations
-
 import io
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Tests leases in a cluster on AWS, against a fake of its RDS API and its servers."""
 
-from __future__ import annotations
-
 import re
 import tempfile
 from contextlib import ExitStack

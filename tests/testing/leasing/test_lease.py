@@ -1,7 +1,5 @@
 """Tests what `Lease.measure` reports, on a simulated cluster and program."""
 
-from __future__ import annotations
-
 import math
 from contextlib import ExitStack
 

@@ -1,7 +1,5 @@
 """`LocalLease` undoes its faults. The faults themselves are tested on real servers, in `fixtures/test_aurora.py`."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from unittest.mock import Mock, call
 

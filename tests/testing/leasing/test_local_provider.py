@@ -1,7 +1,5 @@
 """Tests how local leases inject faults, and how their provider recycles databases and replaces a broken cluster."""
 
-from __future__ import annotations
-
 from contextlib import contextmanager
 from types import SimpleNamespace
 

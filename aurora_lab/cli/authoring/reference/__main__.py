@@ -1,7 +1,5 @@
 """`python -m aurora_lab.cli.authoring.reference`: updates the generated pages in a checkout."""
 
-from __future__ import annotations
-
 import click
 
 from aurora_lab.cli.authoring.reference.pages import FOLDER, write_pages

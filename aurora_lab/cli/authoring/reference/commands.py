@@ -1,7 +1,5 @@
 """The page of commands: `aurora-lab`, and the options that the plugins add to pytest."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from types import ModuleType
 from typing import Any

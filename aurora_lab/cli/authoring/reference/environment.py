@@ -1,7 +1,5 @@
 """The page of environment variables. They are declared in `environment.toml`."""
 
-from __future__ import annotations
-
 import tomllib
 from collections.abc import Iterator
 from pathlib import Path

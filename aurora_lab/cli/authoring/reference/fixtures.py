@@ -1,7 +1,5 @@
 """The page of pytest fixtures, with the objects that they return."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """The page of the notebook API: `lab`, its cell magics, and the objects that it returns."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from aurora_lab.cli.authoring.reference.markdown import format_code, format_docstring

@@ -1,7 +1,5 @@
 """Converts help texts and docstrings to Markdown that looks the same on GitHub and in MkDocs."""
 
-from __future__ import annotations
-
 import inspect
 import re
 import textwrap

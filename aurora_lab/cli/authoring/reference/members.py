@@ -1,10 +1,9 @@
 """Describes the public methods, properties and attributes of a class."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 import textwrap
+from annotationlib import Format
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
@@ -51,14 +50,18 @@ def _find_functions(cls: type) -> Iterator[Member]:
     for name, value in vars(cls).items():
         if isinstance(value, (property, cached_property)):
             getter: Any = value.fget if isinstance(value, property) else value.func
-            yield Member(name, f": {getter.__annotations__['return']}", getter.__doc__ or "")
+            yield Member(
+                name,
+                f": {inspect.get_annotations(getter, format=Format.STRING)['return']}",
+                getter.__doc__ or "",
+            )
         elif inspect.isroutine(value) and not name.startswith("_"):
             yield _describe_method(name, value)
 
 
 def _describe_method(name: str, method: Any) -> Member:
     function = inspect.unwrap(method)
-    signature = inspect.signature(function)
+    signature = inspect.signature(function, annotation_format=Format.STRING)
     is_context_manager = inspect.isgeneratorfunction(function) and function is not method
     parameters = list(signature.parameters.values())[0 if isinstance(method, staticmethod) else 1 :]
     texts = list(_format_parameters(parameters))

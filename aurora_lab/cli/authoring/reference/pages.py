@@ -1,7 +1,5 @@
 """The list of generated pages."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from aurora_lab.cli.authoring.reference import commands, environment, fixtures, lab

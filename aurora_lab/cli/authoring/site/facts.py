@@ -4,8 +4,6 @@ The source is `course/facts.md`. It stays in the package, because `lab.fact` and
 clone. The page shows its tables as lists, and gives each fact an anchor.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from itertools import groupby

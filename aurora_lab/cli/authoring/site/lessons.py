@@ -4,8 +4,6 @@ These notebooks have no solutions, but their prose explains each prediction once
 the notebook covers until then is collapsed.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import re

@@ -1,7 +1,5 @@
 """Checks the built site: every internal link, anchor and image exists, and nothing loads from another host."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Adapts Markdown that was written for GitHub and Jupyter to Python-Markdown, which MkDocs uses."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

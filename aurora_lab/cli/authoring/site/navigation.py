@@ -1,7 +1,5 @@
 """Derives the site's navigation and search ranking from the paths of its pages, so that a new page needs no entry."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import PurePosixPath
 

@@ -1,7 +1,5 @@
 """Recognizes the one edit that needs no undo: of literals and arithmetic that the rest of the cell doesn't use."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Collection, Sequence

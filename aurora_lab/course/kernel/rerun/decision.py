@@ -1,7 +1,5 @@
 """Decides what happens before a cell runs again. The functions are pure, and `test_decision.py` has their table."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum, auto
 

@@ -1,7 +1,5 @@
 """Keeps the journal of a lesson's runs in step with the region's savepoints and the kernel's variables."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from contextlib import nullcontext, suppress

@@ -1,7 +1,5 @@
 """Finds and undoes what a cell has changed outside the region: variables, connections and the environment."""
 
-from __future__ import annotations
-
 import base64
 import gc
 import os

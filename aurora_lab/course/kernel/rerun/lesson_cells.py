@@ -1,7 +1,5 @@
 """Tells which cell of its notebook a kernel is about to run. `formats/cell_roles.py` says what that cell is."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Sequence

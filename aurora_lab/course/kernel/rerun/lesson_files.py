@@ -1,7 +1,5 @@
 """Undoes what cells have done to the lesson's files, such as a Terraform configuration and its state."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path

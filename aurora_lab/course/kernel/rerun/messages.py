@@ -1,7 +1,5 @@
 """Puts what a rollback does into words."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from aurora_lab.common.changes import UNREADABLE, Change, Preview, Verb

@@ -1,7 +1,5 @@
 """Finds the learner's position in a lesson, and the resource names that the lesson may still adopt."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass

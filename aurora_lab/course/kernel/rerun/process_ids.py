@@ -1,7 +1,5 @@
 """Updates the process IDs that a learner has copied into an answer from an output before a rollback."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Mapping

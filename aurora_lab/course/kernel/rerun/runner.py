@@ -4,8 +4,6 @@ This module follows IPython's events. `decision.py` says what to do, `history.py
 learner. The region's part is in `controlplane/savepoints/`.
 """
 
-from __future__ import annotations
-
 import ast
 import os
 import time

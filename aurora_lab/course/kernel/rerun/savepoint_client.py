@@ -1,7 +1,5 @@
 """Calls the region's route for savepoints (`controlplane/savepoints/api.py`), and shows progress while it is slow."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Sequence
 from concurrent.futures import Future, wait

@@ -10,8 +10,6 @@ Programs send none of these headers. The accepted host names are this machine's,
 AWS's, which no third party can repoint.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import logging
 import re

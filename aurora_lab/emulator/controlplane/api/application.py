@@ -3,8 +3,6 @@
 It routes each AWS request by the service and Region in its signature.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import re

@@ -4,8 +4,6 @@ The signature is not verified, because the lab's keys are dummies and the port i
 verified, in `pgwire/sigv4.py`.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from urllib.parse import parse_qsl

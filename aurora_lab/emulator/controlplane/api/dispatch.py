@@ -1,8 +1,7 @@
 """Dispatches an API request to the provider's method for its operation, and refuses unsupported parameters."""
 
-from __future__ import annotations
-
 import inspect
+from annotationlib import Format
 from collections.abc import Callable, Iterator, Mapping
 from functools import cache, lru_cache
 from pathlib import Path
@@ -143,6 +142,6 @@ def _accepted_keywords(method: ProviderMethod) -> tuple[frozenset[str], bool]:
 @lru_cache(maxsize=512)
 def _inspect_keywords(function: ProviderMethod) -> tuple[frozenset[str], bool]:
     """Return the names of the keyword parameters, and whether the function takes `**kwargs`."""
-    signature_params = inspect.signature(function).parameters.values()
+    signature_params = inspect.signature(function, annotation_format=Format.STRING).parameters.values()
     names = frozenset(p.name for p in signature_params if p.kind in (p.KEYWORD_ONLY, p.POSITIONAL_OR_KEYWORD))
     return names, any(p.kind is p.VAR_KEYWORD for p in signature_params)

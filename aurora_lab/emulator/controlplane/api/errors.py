@@ -1,7 +1,5 @@
 """Errors of the AWS API. Providers raise them, and every codec can serialize them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

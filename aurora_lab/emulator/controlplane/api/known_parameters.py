@@ -8,8 +8,6 @@ newer botocore adds to its operation. After updating the pinned version, regener
 and decide how to handle each parameter in its diff.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from importlib.metadata import version
 from typing import Any, Final

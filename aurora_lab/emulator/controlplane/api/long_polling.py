@@ -4,8 +4,6 @@ A waiter polls every 30 s, but what takes minutes on AWS takes a second here. If
 change, a learner waits for that second instead of 30.
 """
 
-from __future__ import annotations
-
 import re
 import threading
 import time

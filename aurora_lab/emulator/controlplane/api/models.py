@@ -3,8 +3,6 @@
 botocore is imported only when the first model is loaded, because it takes a fifth of a region's start-up time.
 """
 
-from __future__ import annotations
-
 import gzip
 import json
 from functools import cache, partial

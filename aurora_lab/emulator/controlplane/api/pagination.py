@@ -1,7 +1,5 @@
 """Paginates API responses. Providers return all items, and botocore's paginator definitions say how to split them."""
 
-from __future__ import annotations
-
 import base64
 import re
 import zlib

@@ -14,8 +14,6 @@ Only refusals need code at run time, so an action whose table has none never rea
 coverage find every table by themselves.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The HTTP server: waitress, adapted to report its own errors in AWS's format."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import logging

@@ -10,8 +10,6 @@ AWS has not published its descriptions and messages for Aurora. Ours follow the 
 services ("Setting desired count to 1.", "Change successfully fulfilled by ecs.").
 """
 
-from __future__ import annotations
-
 import uuid
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any

@@ -7,8 +7,6 @@ CloudWatch shows a period of 60 seconds, as on AWS. These are lab seconds, where
 Users can't change or delete these alarms. On AWS that would break the policy, and AWS warns against it (FACTS 6.10).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime, timedelta
 

@@ -8,8 +8,6 @@
 All state is in the documents, so a killed region resumes where it stopped.
 """
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from functools import cached_property
 from typing import TYPE_CHECKING

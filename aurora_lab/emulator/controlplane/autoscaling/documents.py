@@ -1,7 +1,5 @@
 """Builds, stores and looks up the documents of scalable targets, scaling policies and scaling activities."""
 
-from __future__ import annotations
-
 import secrets
 import time
 import uuid

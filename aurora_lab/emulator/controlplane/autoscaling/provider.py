@@ -1,7 +1,5 @@
 """The actions of Application Auto Scaling, for the readers of Aurora clusters (FACTS 6.1)."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Validates Application Auto Scaling requests beyond the service model, with AWS's messages where known."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The API actions on blue/green deployments, and the rules for their request parameters."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from operator import itemgetter
 from typing import Any

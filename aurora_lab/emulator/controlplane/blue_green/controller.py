@@ -1,7 +1,5 @@
 """The controller of blue/green deployments. Its reconcile steps are in `steps.py`."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping
 

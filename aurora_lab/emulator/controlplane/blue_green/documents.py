@@ -1,7 +1,5 @@
 """Builds and looks up the documents of blue/green deployments, and formats them for API responses."""
 
-from __future__ import annotations
-
 from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_value
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE, Cluster, find_cluster
 from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags

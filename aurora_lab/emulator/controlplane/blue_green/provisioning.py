@@ -8,8 +8,6 @@
 Each task's function runs the next step and returns whether the task is complete.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any, Final

@@ -9,8 +9,6 @@ SWITCHOVER_IN_PROGRESS    see `switchover.py`                                   
 DELETING                  end replication and, on request, delete the green cluster → deleted
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial

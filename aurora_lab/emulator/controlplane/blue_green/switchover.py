@@ -11,8 +11,6 @@ Every step is idempotent, so a killed region resumes the switchover. The fenced 
 acknowledged commit, and the green cluster has all of it before any client writes there.
 """
 
-from __future__ import annotations
-
 import logging
 import time
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The actions on alarms."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from datetime import datetime

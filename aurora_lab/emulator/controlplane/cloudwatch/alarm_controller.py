@@ -1,7 +1,5 @@
 """Stores the changes of alarms, announces them, and keeps the alarms' states current."""
 
-from __future__ import annotations
-
 from collections import deque
 from datetime import UTC, datetime
 from functools import partial

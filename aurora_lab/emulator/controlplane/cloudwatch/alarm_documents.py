@@ -1,7 +1,5 @@
 """The documents of alarms. Their fields have the names that earlier releases took from moto."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Final

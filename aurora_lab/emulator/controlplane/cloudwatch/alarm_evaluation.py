@@ -4,8 +4,6 @@ Periods run on the clock of whoever publishes the metric: on the lab clock for A
 metrics of users' programs. AWS doesn't document state reasons, so their texts follow real ones.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta

@@ -4,8 +4,6 @@ The events follow CloudWatch's user guide, "Alarm events and EventBridge". AWS d
 history items, so their fields follow real ones.
 """
 
-from __future__ import annotations
-
 import json
 import uuid
 from datetime import UTC, datetime

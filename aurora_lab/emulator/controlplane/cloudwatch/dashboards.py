@@ -1,7 +1,5 @@
 """Dashboards and Contributor Insights rules. Both are only recorded: nothing renders or evaluates them."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """The actions that publish, list and read metrics."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """CloudWatch's API. An action without a method, or a parameter that its method lacks, is refused by name."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error, not_implemented_error

@@ -1,7 +1,5 @@
 """Aggregates a metric's samples into periods. Graphs and alarms both use this, so that they agree."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime, timedelta
 from operator import attrgetter

@@ -1,7 +1,5 @@
 """Validates the parameters that CloudWatch's actions share."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 

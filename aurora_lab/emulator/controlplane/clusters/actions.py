@@ -1,7 +1,5 @@
 """The DBCluster actions: create, describe, modify, start, stop and failover. Deletion is in `deletion.py`."""
 
-from __future__ import annotations
-
 from operator import itemgetter
 from typing import Any
 

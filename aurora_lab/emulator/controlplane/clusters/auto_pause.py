@@ -16,8 +16,6 @@ action resumed it. The writer's group also stays awake while logical replication
 reasons are in `find_pause_blockers`. `steps.py` starts a resuming instance's server like any other that is down.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Iterable

@@ -3,8 +3,6 @@
 Only a cluster that was created with `BacktrackWindow` has that field. Once the window is 0, it stays 0.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Backtrack: the actions and the reconcile step that rewind an Aurora MySQL cluster in place (FACTS 11.10, 12.11)."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from operator import itemgetter
 from typing import Final

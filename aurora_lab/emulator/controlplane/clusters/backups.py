@@ -4,8 +4,6 @@ Points in time are on the real clock, as everywhere in the API, so clients can u
 `now()`. The retention period is a duration, so it runs on the lab clock.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import UTC, datetime
 from operator import itemgetter

@@ -33,8 +33,6 @@ parameters changed       write them and reload
 fault injection query    inject the fault for the requested time (`injections.py`)
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from time import monotonic
 from typing import Unpack

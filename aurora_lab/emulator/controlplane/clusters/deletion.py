@@ -1,7 +1,5 @@
 """DeleteDBCluster, and the actions for automated backups, which can outlive their cluster."""
 
-from __future__ import annotations
-
 from aurora_lab.emulator.controlplane.api.errors import aws_error, invalid_parameter_combination
 from aurora_lab.emulator.controlplane.clusters.backups import (
     BACKUP_FILTERS,

@@ -1,7 +1,5 @@
 """Builds the region's authoritative DNS records: the instances that each endpoint currently resolves to."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 from aurora_lab.emulator.controlplane.engines.registry import get_engine

@@ -1,7 +1,5 @@
 """Aurora cluster documents: builds new ones, looks them up, and formats them for API responses."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """The DBClusterEndpoint actions: manage custom endpoints, and list all endpoints (FACTS 3.14, 3.15)."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from operator import itemgetter
 

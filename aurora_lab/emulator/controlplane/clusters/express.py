@@ -4,8 +4,6 @@ The presets are ordinary parameters, so the cluster has no mark of its origin. W
 internet access gateway (`network_access.py`) and its master user's IAM authentication (`master_authentication.py`).
 """
 
-from __future__ import annotations
-
 from itertools import count
 from typing import Any
 

@@ -10,8 +10,6 @@ killed in between resumes the failover. Each step is idempotent:
     5. Restart the old writer as a reader, in a separate step.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 from functools import partial

@@ -22,8 +22,6 @@ emptied        the old writer    the cluster has no instance
 attached       the new writer    the first instance after that has started
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta

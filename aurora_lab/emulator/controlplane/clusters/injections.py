@@ -14,8 +14,6 @@ While `active.json` has entries, a separate thread applies them to the readers a
 thread can't do this, because it may be waiting for the very nodes that an injection blocks.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import random

@@ -1,7 +1,5 @@
 """The DBInstance actions for Aurora: create, describe, modify, delete, reboot."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from operator import itemgetter

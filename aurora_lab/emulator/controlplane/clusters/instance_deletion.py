@@ -6,8 +6,6 @@ a reader                 remove it
 the writer, but not all  fail over to a reader first
 """
 
-from __future__ import annotations
-
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, start_aurora_instance
 from aurora_lab.emulator.controlplane.clusters.failover import (
     begin_failover,

@@ -1,7 +1,5 @@
 """Instance documents: builds those of new Aurora instances, and formats any instance for API responses."""
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Mapping
 from contextlib import suppress

@@ -9,8 +9,6 @@
 Maintenance windows are times of day, so they use the real clock.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import UTC, datetime
 

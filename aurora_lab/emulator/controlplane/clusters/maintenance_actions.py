@@ -3,8 +3,6 @@
 The emulator never patches servers unless the user opts in.
 """
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from operator import itemgetter
 

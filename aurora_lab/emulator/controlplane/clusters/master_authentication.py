@@ -3,8 +3,6 @@
 With `iam-db-auth`, the master user is a member of `rds_iam` and has no password (FACTS 13.30).
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import (

@@ -1,7 +1,5 @@
 """Applies ModifyDBCluster to the documents of a cluster and its instances: settings, port and name."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error, invalid_parameter_combination

@@ -3,8 +3,6 @@
 They apply to both clusters and instances. A new instance inherits its cluster's settings.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

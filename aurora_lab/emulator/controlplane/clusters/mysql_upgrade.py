@@ -1,7 +1,5 @@
 """The Aurora MySQL part of an engine upgrade. The steps are in `upgrade_steps.py`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from aurora_lab.emulator.controlplane.clusters.upgrade_steps import EngineUpgrade

@@ -3,8 +3,6 @@
 A cluster behind the gateway has no subnet group and no security groups, and accepts only IAM auth tokens.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

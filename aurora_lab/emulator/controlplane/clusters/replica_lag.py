@@ -6,8 +6,6 @@ commit by a set time, which makes the lag visible and lets a lesson increase it.
 regardless of the lab clock. Aurora MySQL's readers and RDS read replicas have no such setting.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, REGION

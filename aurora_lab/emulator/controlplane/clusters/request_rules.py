@@ -3,8 +3,6 @@
 `validation.py` checks the values. Restrictions of a single engine are in `controlplane/engines/`.
 """
 
-from __future__ import annotations
-
 from aurora_lab.emulator.controlplane.api.request_rules import NotApplicable, RequestRules
 
 PRODUCT = "Aurora"

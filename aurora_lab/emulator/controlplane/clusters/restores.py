@@ -1,7 +1,5 @@
 """RestoreDBClusterFromSnapshot and RestoreDBClusterToPointInTime. Both create a new cluster (FACTS 11.3)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any

@@ -1,7 +1,5 @@
 """AddRoleToDBCluster and RemoveRoleFromDBCluster. Roles are only recorded, because no server here calls AWS."""
 
-from __future__ import annotations
-
 import re
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error, invalid_parameter_value

@@ -8,8 +8,6 @@ Manual snapshots work as described in `controlplane/snapshot_controller.py`. Aut
     its retention period ended   remove it; a deleted cluster's backup expires the same way
 """
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Builds the documents of new DB cluster snapshots and their copies."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from aurora_lab.emulator.controlplane.engines.registry import get_engine

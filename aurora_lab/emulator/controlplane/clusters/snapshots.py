@@ -1,7 +1,5 @@
 """The DBClusterSnapshot actions: create, describe, copy, share, delete."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_value, region_down_error

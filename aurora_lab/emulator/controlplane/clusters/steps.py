@@ -4,8 +4,6 @@
 has to wait.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

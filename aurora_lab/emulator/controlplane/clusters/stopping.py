@@ -10,8 +10,6 @@ A cluster in `inaccessible-encryption-credentials-recoverable` must be started b
 keeps that status while the key is missing from KMS, for example after a restart of the region.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import timedelta
 from functools import partial

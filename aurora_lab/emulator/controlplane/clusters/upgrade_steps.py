@@ -10,8 +10,6 @@
 Until it is restarted, each PostgreSQL reader keeps serving the data that the writer had when it stopped.
 """
 
-from __future__ import annotations
-
 import logging
 from datetime import UTC, datetime
 from functools import partial

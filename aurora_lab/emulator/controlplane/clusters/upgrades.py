@@ -3,8 +3,6 @@
 `upgrade_steps.py` carries them out.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination

@@ -1,7 +1,5 @@
 """Validates requests for Aurora clusters and instances, and raises the same errors as AWS."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -5,8 +5,6 @@ node. As long as the sample doesn't change, there is nothing to archive, prune, 
 only occasionally.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from datetime import UTC, datetime

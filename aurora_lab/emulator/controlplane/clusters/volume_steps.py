@@ -1,7 +1,5 @@
 """Reconcile steps for the cluster statuses `creating` and `deleting`: create, restore or remove the volume."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Runs a controller's slow steps in the background, so that a base backup, for example, can't delay a failover."""
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Callable

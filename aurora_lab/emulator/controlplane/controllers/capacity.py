@@ -9,8 +9,6 @@ are measured only once per real second. The resulting capacity goes to:
 - the server, if the runtime can limit it. Only containers get CPU and memory limits.
 """
 
-from __future__ import annotations
-
 import math
 import time
 from time import monotonic

@@ -6,8 +6,6 @@ while the instance runs, so time without a running region isn't counted. When th
 are deleted and only their total is kept.
 """
 
-from __future__ import annotations
-
 import threading
 from dataclasses import dataclass
 from typing import Final

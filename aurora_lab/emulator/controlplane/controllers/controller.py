@@ -8,8 +8,6 @@ retried every second, and reported to the user if it keeps failing (`failures.py
 controller sleeps until its documents change or a check is due (`scheduling.py`).
 """
 
-from __future__ import annotations
-
 import logging
 import math
 import threading

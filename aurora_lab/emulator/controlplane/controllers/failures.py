@@ -5,8 +5,6 @@ or a writer had just died), so brief failures aren't reported. A persistent fail
 the step succeeds.
 """
 
-from __future__ import annotations
-
 import logging
 import re
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Computes an instance's metrics of memory, storage and vacuum. The manual's page on monitoring defines them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from time import time
 

@@ -5,8 +5,6 @@ region closes its sessions on the servers in between. A client connection, an AP
 controller at once. The next measurement detects anything else, such as a hung server.
 """
 
-from __future__ import annotations
-
 from time import monotonic
 
 from aurora_lab.emulator.dataplane.health_check import WalSample

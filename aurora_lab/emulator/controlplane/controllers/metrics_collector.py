@@ -14,8 +14,6 @@ Nothing is sampled more than once per real second. The state file stores the tot
 that it survives a restart.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Applies the values of parameter groups to the running servers of an Aurora or RDS instance."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The registry of a Region's controllers: one per cluster or replication group."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from typing import Any

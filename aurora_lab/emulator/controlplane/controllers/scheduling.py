@@ -15,8 +15,6 @@ Unless a change to its documents wakes it earlier, a controller reconciles again
 If several rows apply, the earliest time wins.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Sequence
 from datetime import UTC, datetime

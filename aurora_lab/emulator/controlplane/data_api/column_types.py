@@ -3,8 +3,6 @@
 UG `data-api-operations` lists the types. The metadata matches what PostgreSQL's JDBC driver reports for a column.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Opens a Data API session: finds the cluster by its ARN, and the user and password in their secret."""
 
-from __future__ import annotations
-
 from pkgutil import resolve_name
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error

@@ -1,7 +1,5 @@
 """The errors of the Data API, with AWS's codes and messages."""
 
-from __future__ import annotations
-
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
 

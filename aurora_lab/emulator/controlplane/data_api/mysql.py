@@ -3,8 +3,6 @@
 AWS's guide uses JDBC type names, so behavior that it doesn't document follows MySQL's JDBC driver.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress

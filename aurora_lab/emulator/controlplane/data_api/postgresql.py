@@ -1,7 +1,5 @@
 """The Data API session for PostgreSQL. Values are sent as text, and rows are fetched as text, one at a time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from typing import Any

@@ -1,7 +1,5 @@
 """The actions of the RDS Data API, and the two RDS actions that enable and disable it for a cluster."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future

@@ -1,7 +1,5 @@
 """Converts PostgreSQL's text values to the Data API's records (UG `data-api-operations`)."""
 
-from __future__ import annotations
-
 import json
 import re
 from base64 import b64encode

@@ -1,7 +1,5 @@
 """The Data API's interface to a database connection. `connect.py` lists the subclass of each engine."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress

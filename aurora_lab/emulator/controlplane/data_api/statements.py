@@ -1,7 +1,5 @@
 """Parses Data API statements and binds their parameters. `:name` or `:1` becomes PostgreSQL's `$1`."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence

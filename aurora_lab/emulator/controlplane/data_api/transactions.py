@@ -1,7 +1,5 @@
 """Tracks the open transactions of the Data API, and rolls back those that time out."""
 
-from __future__ import annotations
-
 import secrets
 import threading
 from collections.abc import Iterator

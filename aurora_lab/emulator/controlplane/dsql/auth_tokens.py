@@ -1,7 +1,5 @@
 """Validates and generates auth tokens, which replace passwords in DSQL (FACTS 10.30)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """The relay's connection to a DSQL cluster's PostgreSQL server, at the level of the wire protocol."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from aurora_lab.emulator.controlplane.pgwire.login import open_session, send_cancel_request

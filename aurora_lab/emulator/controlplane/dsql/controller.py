@@ -15,8 +15,6 @@ Each step is idempotent. The controller and the relay are started, and the relay
 is a DSQL cluster.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections import defaultdict, deque

@@ -1,7 +1,5 @@
 """The stored documents of DSQL clusters, and which cluster's server holds their data."""
 
-from __future__ import annotations
-
 from typing import Final, NotRequired, TypedDict
 
 from aurora_lab.emulator.controlplane.schema.shapes import GetClusterOutput

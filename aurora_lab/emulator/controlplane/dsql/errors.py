@@ -1,7 +1,5 @@
 """The errors of the Aurora DSQL API."""
 
-from __future__ import annotations
-
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
 
 SERVICE = "dsql"

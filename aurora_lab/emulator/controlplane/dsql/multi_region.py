@@ -9,8 +9,6 @@ is visible in the others at once, and the first of two conflicting commits wins 
 When Regions fail, the other Regions' endpoints stay available as long as they form a majority, counting the witness.
 """
 
-from __future__ import annotations
-
 from aurora_lab.emulator.controlplane.dsql.documents import (
     DSQL_CLUSTER,
     DsqlCluster,

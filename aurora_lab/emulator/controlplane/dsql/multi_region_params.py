@@ -1,7 +1,5 @@
 """Validates the parameter `multiRegionProperties`: a DSQL cluster's peers and witness (FACTS 10.35)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from aurora_lab.emulator.controlplane.dsql.documents import DsqlCluster, linked_cluster_arns

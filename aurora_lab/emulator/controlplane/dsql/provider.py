@@ -1,7 +1,5 @@
 """The actions of the Aurora DSQL API, on clusters and their tags (FACTS 10.33)."""
 
-from __future__ import annotations
-
 import secrets
 from typing import Any
 

@@ -4,8 +4,6 @@ A cluster with a recovery period has a continuous backup, from which a new clust
 stays in the store, as a separate kind of document, until its recovery period has passed on the lab clock.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 from collections.abc import Callable

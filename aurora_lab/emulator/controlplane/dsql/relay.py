@@ -1,7 +1,5 @@
 """The DSQL listener: validates a client's auth token, then runs a session between it and the server."""
 
-from __future__ import annotations
-
 import secrets
 import threading
 from collections import deque

@@ -1,7 +1,5 @@
 """The `RequestRules` of the Aurora DSQL API, which say how each request parameter is treated."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from aurora_lab.emulator.controlplane.api.request_rules import RequestRules

@@ -1,7 +1,5 @@
 """Rejects unsupported statements, with DSQL's messages where known (FACTS 10.7, 10.9, 10.20 to 10.22, 10.38)."""
 
-from __future__ import annotations
-
 import re
 
 from aurora_lab.emulator.controlplane.dsql.statements import Statement, StatementKind, split_statements

@@ -5,8 +5,6 @@ point, and can match responses to requests. The client's unnamed statement gets 
 query from the relay would otherwise replace it.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass

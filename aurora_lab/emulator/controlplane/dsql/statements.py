@@ -1,7 +1,5 @@
 """Splits SQL into statements and finds what each one writes, locks and defines."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from enum import StrEnum

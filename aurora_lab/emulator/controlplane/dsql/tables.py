@@ -3,8 +3,6 @@
 `limits.sql` checks what needs the catalog, such as the columns' types.
 """
 
-from __future__ import annotations
-
 import re
 
 from aurora_lab.emulator.controlplane.dsql.statements import Statement

@@ -8,8 +8,6 @@ a write or lock in a block     runs on private copies of its tables (see `sys.sq
 COMMIT                         writes the differences to the real tables, or fails with 40001 (FACTS 10.10)
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress

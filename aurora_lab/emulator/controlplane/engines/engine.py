@@ -1,7 +1,5 @@
 """The interface of a database engine. `registry.py` lists the engines, and finds the one for a document."""
 
-from __future__ import annotations
-
 import re
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """The Aurora MySQL engine."""
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """The PostgreSQL engines: Aurora PostgreSQL, and RDS for PostgreSQL."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from pathlib import Path

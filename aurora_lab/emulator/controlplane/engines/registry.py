@@ -1,7 +1,5 @@
 """The registry of engines. docs/contributing/architecture.md lists what a new one needs."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """The PostgreSQL versions that a Region can run: the default one, and others that are installed on demand."""
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Sequence

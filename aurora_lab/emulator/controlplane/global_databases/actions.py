@@ -3,8 +3,6 @@
 A global database has at most one cluster in each Region. The first one is the primary (FACTS 9.1).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 

@@ -3,8 +3,6 @@
 They only store the request. The clusters' controllers carry it out (see `steps.py`).
 """
 
-from __future__ import annotations
-
 from aurora_lab.emulator.controlplane.api.errors import aws_error, invalid_parameter_combination
 from aurora_lab.emulator.controlplane.clusters.documents import (
     load_cluster_instances,

@@ -7,8 +7,6 @@ Every instance reports the result in `aurora_global_db_status()` and `aurora_glo
     RPO lag         the age of the oldest WAL that the other Region lacks, or 0 if it lacks none
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from time import monotonic
 from typing import Any

@@ -4,8 +4,6 @@ On Aurora, a secondary cluster is typically less than a second behind (FACTS 9.2
 links, in real milliseconds. A fault can cut the link to any Region (see `lab_api/faults.py`).
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from contextlib import suppress

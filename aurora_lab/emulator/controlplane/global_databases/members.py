@@ -1,7 +1,5 @@
 """Looks up and formats global databases, and validates and adds their member clusters."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import (

@@ -21,8 +21,6 @@ A switchover has three phases. A failover with data loss starts at the second (F
 No steps run in a Region that is down.
 """
 
-from __future__ import annotations
-
 import logging
 from datetime import UTC, datetime
 

@@ -4,8 +4,6 @@ Connections to a PostgreSQL instance that uses it pass through an `IamAuthListen
 `TokenValidationServer` instead. Neither module is imported until an instance needs it.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Iterator, Mapping

@@ -4,8 +4,6 @@ Members of `rds_iam` must present a token. Other users' logins are forwarded to 
 password.
 """
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Callable
 from contextlib import AbstractContextManager, closing

@@ -1,7 +1,5 @@
 """Validates auth tokens for an Aurora MySQL cluster. The servers' plugin calls it (`runtime/mysql/tokens.h`)."""
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Callable

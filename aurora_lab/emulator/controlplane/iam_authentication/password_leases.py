@@ -5,8 +5,6 @@ authentication method that could call the lab. Members of `rds_iam` can't use th
 listener requires a token. The original password is stored before the login, and restored after it.
 """
 
-from __future__ import annotations
-
 import secrets
 import threading
 from collections.abc import Callable, Iterator

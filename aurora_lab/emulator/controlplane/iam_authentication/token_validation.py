@@ -1,7 +1,5 @@
 """Decides whether an IAM auth token lets a database user log in."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass

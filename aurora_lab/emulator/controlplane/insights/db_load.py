@@ -4,8 +4,6 @@ A period's load is its average number of active sessions. It can be split by the
 such as a session's wait event, statement, user and host.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The actions of Performance Insights (`aws pi`)."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime

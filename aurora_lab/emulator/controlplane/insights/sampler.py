@@ -1,7 +1,5 @@
 """Samples the active sessions every second on instances that have Performance Insights enabled."""
 
-from __future__ import annotations
-
 import time
 from collections import deque
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Lists the faults that last until someone undoes them, so that errors and cards can say how to end them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from aurora_lab.emulator.controlplane.clusters.controller import get_cluster_controller

@@ -1,7 +1,5 @@
 """The lab API: JSON routes under `/_lab/` for the CLI and the lessons, served next to AWS's APIs."""
 
-from __future__ import annotations
-
 import hmac
 import json
 import logging

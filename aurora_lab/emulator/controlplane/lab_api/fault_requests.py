@@ -1,7 +1,5 @@
 """Builds fault requests and formats their results, for the CLI and notebooks. `faults.py` injects them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Any, Final

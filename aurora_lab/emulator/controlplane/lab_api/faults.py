@@ -19,8 +19,6 @@ While an AZ is down, the region starts nothing in it (FACTS 4.12).
 A lesson's cell can't aim a fault at somebody else's database, and its outage of an AZ or a Region spares those.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Any
 

@@ -5,8 +5,6 @@ A request is cheap, and a hung server doesn't block it. Documents and DNS record
 old, or older if a server hangs. Without requests, nothing is measured.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Mapping

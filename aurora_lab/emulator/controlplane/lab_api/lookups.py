@@ -1,7 +1,5 @@
 """Finds what a request to the lab API names, or tells the user what there is instead."""
 
-from __future__ import annotations
-
 from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, Instance
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 

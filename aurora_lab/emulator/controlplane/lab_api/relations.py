@@ -1,7 +1,5 @@
 """What the live map draws between databases: global databases, blue/green deployments, Aurora replicas and proxies."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 

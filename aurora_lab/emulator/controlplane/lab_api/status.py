@@ -1,7 +1,5 @@
 """Summarizes clusters and RDS instances for the lab API: their servers, endpoints and storage nodes."""
 
-from __future__ import annotations
-
 import contextlib
 from typing import Any, Protocol
 

@@ -3,8 +3,6 @@
 moto creates an ordinary key with a random id for such an alias, although it lists the alias with a fixed id.
 """
 
-from __future__ import annotations
-
 import functools
 import importlib
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 moto can load its whole catalog at the start, but that is more than 1,000 policies, and most regions use one or none.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Any

@@ -4,8 +4,6 @@ moto is imported lazily at the first request to one of them, which costs 0.4 s a
 `persistence/` restores a service's resources at its first request, and commits each change before it is answered.
 """
 
-from __future__ import annotations
-
 import importlib
 import logging
 import threading

@@ -1,7 +1,5 @@
 """Patches moto's backends where their validation or lookups differ from AWS's."""
 
-from __future__ import annotations
-
 import functools
 import importlib
 import inspect

@@ -1,7 +1,5 @@
 """Keeps the content of S3 objects in files, so that a request costs only the bytes that it moves."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar

@@ -1,7 +1,5 @@
 """Corrects moto's S3 where it reads a whole object to return a range, and where it mishandles multipart objects."""
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import io

@@ -1,7 +1,5 @@
 """Patches moto's SNS where it would accept what it never delivers, or hide that a subscription is pending."""
 
-from __future__ import annotations
-
 import functools
 import re
 from collections.abc import Callable

@@ -4,8 +4,6 @@ The lab uses moto's private attributes. Under another version, resources could s
 then be stored that way.
 """
 
-from __future__ import annotations
-
 import importlib
 import re
 from typing import Final

@@ -1,7 +1,5 @@
 """The RDS actions for event subscriptions."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

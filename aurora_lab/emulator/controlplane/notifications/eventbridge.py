@@ -4,8 +4,6 @@ moto supports few target types, ignores `Input` and `InputPath`, and delivers fo
 SQS queues, SNS topics and log groups. PutTargets refuses any other target.
 """
 
-from __future__ import annotations
-
 import functools
 import importlib
 import json

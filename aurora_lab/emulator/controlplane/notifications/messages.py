@@ -4,8 +4,6 @@ Sources: UG USER_Events.TagsAttributesForFiltering for attributes and tags, and 
 EventBridge. AWS doesn't fully document the SNS messages, so their fields follow real ones.
 """
 
-from __future__ import annotations
-
 import json
 import uuid
 from collections.abc import Mapping

@@ -7,8 +7,6 @@ The actions that change a subscription read the log first, so that events from b
 the subscription's old settings.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The documents of event subscriptions, and the matching of events against them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 

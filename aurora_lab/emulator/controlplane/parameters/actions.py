@@ -1,7 +1,5 @@
 """The actions on parameter groups and their parameters."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from operator import itemgetter
 from typing import Any

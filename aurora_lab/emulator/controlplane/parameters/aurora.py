@@ -1,7 +1,5 @@
 """Loads `aurora.toml`, which describes how Aurora PostgreSQL's parameters differ from PostgreSQL's."""
 
-from __future__ import annotations
-
 import tomllib
 from collections.abc import Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Builds the parameters of a parameter group family from PostgreSQL's settings and Aurora's additions."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Computes the settings that a lab server runs with, from its parameter groups and instance class."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Mapping

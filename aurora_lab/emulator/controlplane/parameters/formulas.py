@@ -9,8 +9,6 @@
 `log` is the base-2 logarithm. The result is rounded down to an integer, as the parameters require.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections import deque

@@ -1,7 +1,5 @@
 """Looks up, creates, modifies and resets DB parameter groups and DB cluster parameter groups."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass

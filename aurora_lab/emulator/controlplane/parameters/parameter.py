@@ -1,7 +1,5 @@
 """The definition of a parameter, with its API format and valid values, and the parameters that Aurora adds."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from collections.abc import Mapping

@@ -4,8 +4,6 @@ An RDS instance has no cluster, so its DB parameter group has all parameters. It
 has the checkpoint and WAL parameters that Aurora's storage makes unnecessary.
 """
 
-from __future__ import annotations
-
 import tomllib
 from collections.abc import Mapping
 from pathlib import Path

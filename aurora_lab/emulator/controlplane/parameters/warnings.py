@@ -3,8 +3,6 @@
 A lab server has neither its class's memory nor the full value of a capped parameter, so it runs where AWS's wouldn't.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 

@@ -3,8 +3,6 @@
 One thread serves both directions, because OpenSSL doesn't allow two threads to use the same connection.
 """
 
-from __future__ import annotations
-
 import select
 import socket
 import ssl

@@ -3,8 +3,6 @@
 The router forwards connections for some host names to such a listener. Each connection gets a thread.
 """
 
-from __future__ import annotations
-
 import logging
 import socket
 import ssl

@@ -1,7 +1,5 @@
 """Both sides of PostgreSQL authentication: a listener authenticates its clients, and logs in to servers for them."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Reads and writes PostgreSQL protocol messages. Each has a type byte (its kind), a length and a body."""
 
-from __future__ import annotations
-
 import socket
 import struct
 from collections.abc import Callable, Mapping

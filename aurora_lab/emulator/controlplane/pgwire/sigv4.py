@@ -4,8 +4,6 @@ A token is a presigned URL without `https://`. It states its host, port and user
 None of that can be changed without the secret key.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Splits SQL into tokens, as PostgreSQL's own scanner does (with standard-conforming strings)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass

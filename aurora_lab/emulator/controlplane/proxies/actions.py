@@ -1,7 +1,5 @@
 """The RDS API actions on proxies and their endpoints."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

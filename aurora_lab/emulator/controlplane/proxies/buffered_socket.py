@@ -1,7 +1,5 @@
 """A socket on the proxies' event loop, which buffers data that the peer can't accept yet."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 import struct

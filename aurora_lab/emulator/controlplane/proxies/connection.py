@@ -1,7 +1,5 @@
 """A pooled connection from a proxy to a database, which one client holds at a time."""
 
-from __future__ import annotations
-
 from asyncio import AbstractEventLoop
 from collections import OrderedDict
 from collections.abc import Callable

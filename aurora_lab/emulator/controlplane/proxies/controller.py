@@ -3,8 +3,6 @@
 The listener and its threads are started, and their code is imported, only when there is a proxy.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from collections.abc import Iterator, Mapping, Sequence

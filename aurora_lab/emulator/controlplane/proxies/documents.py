@@ -4,8 +4,6 @@ As on AWS, a proxy has one target group, `default`, whose target is one cluster 
 proxy's document.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error

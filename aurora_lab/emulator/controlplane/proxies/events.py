@@ -1,7 +1,5 @@
 """The RDS events about proxies (UG `rds-proxy.events`)."""
 
-from __future__ import annotations
-
 from aurora_lab.emulator.controlplane.schema.documents import Proxy
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 

@@ -1,7 +1,5 @@
 """The listener for a Region's proxies: finds a client's proxy, authenticates it, and starts its session."""
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import ssl

@@ -1,7 +1,5 @@
 """The PostgreSQL protocol messages that a proxy session tracks, and the responses that complete them."""
 
-from __future__ import annotations
-
 import hashlib
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Detects statements that pin a client to its database connection (UG `rds-proxy-pinning`, PostgreSQL)."""
 
-from __future__ import annotations
-
 import re
 from itertools import pairwise
 

@@ -1,7 +1,5 @@
 """A proxy's pool of database connections, which clients borrow for one transaction at a time."""
 
-from __future__ import annotations
-
 import random
 from asyncio import AbstractEventLoop
 from collections import Counter, deque

@@ -1,7 +1,5 @@
 """The `RequestRules` of RDS Proxy's actions, which say how each request parameter is treated."""
 
-from __future__ import annotations
-
 from aurora_lab.emulator.controlplane.api.request_rules import NotApplicable, RequestRules
 
 PRODUCT = "RDS Proxy"

@@ -10,8 +10,6 @@ share. If the client manages prepared statements in SQL, they keep their names a
 messages until the next Sync, and the session does the same.
 """
 
-from __future__ import annotations
-
 import logging
 import re
 from collections import deque

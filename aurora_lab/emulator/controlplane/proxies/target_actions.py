@@ -1,7 +1,5 @@
 """The RDS API actions on a proxy's target group and targets. Target health is checked on request."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import Any

@@ -4,8 +4,6 @@ A new AWS account responds the same way, so programs that only check for such re
 read from botocore's service model, so Describe actions that are new in a later botocore are covered automatically.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from inspect import Parameter, Signature
 from typing import Any, Final

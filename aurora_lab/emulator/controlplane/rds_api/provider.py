@@ -3,8 +3,6 @@
 Add a new action as a method of its resource's `…Actions` class, as in `clusters/actions.py`.
 """
 
-from __future__ import annotations
-
 import tomllib
 from collections.abc import Callable, Iterable
 from contextlib import suppress

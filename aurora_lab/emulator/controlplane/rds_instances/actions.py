@@ -3,8 +3,6 @@
 ModifyDBInstance is in `modifications.py`. The actions on DB snapshots are in `snapshot_actions.py` and `restores.py`.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import (

@@ -1,7 +1,5 @@
 """An RDS instance as the source of an Aurora read replica. The replica's own steps are in `replica_clusters/`."""
 
-from __future__ import annotations
-
 from aurora_lab.emulator.controlplane.controllers.registry import instance_controller
 from aurora_lab.emulator.controlplane.rds_instances.controller import RdsInstanceController
 from aurora_lab.emulator.controlplane.rds_instances.servers import start_primary_if_down

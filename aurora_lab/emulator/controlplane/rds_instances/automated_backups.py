@@ -1,7 +1,5 @@
 """DescribeDBInstanceAutomatedBackups, which lists continuous backups. A backup is deleted with its RDS instance."""
 
-from __future__ import annotations
-
 from operator import itemgetter
 from typing import Final
 

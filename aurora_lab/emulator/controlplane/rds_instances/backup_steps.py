@@ -1,7 +1,5 @@
 """Reconcile steps that create or restore an RDS instance's volume, and wait for its final snapshot."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any

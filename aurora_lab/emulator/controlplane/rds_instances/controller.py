@@ -1,7 +1,5 @@
 """The controller of an RDS instance and its read replicas. Its reconcile steps are in `steps.py`."""
 
-from __future__ import annotations
-
 import logging
 import math
 from collections.abc import Callable

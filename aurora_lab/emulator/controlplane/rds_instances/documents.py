@@ -1,7 +1,5 @@
 """Builds the stored document of a new RDS instance, and formats instances for API responses."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any

@@ -1,7 +1,5 @@
 """Events of RDS instances and their snapshots, with AWS's ids, categories and messages."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

@@ -4,8 +4,6 @@ DB snapshots and cluster snapshots have the same format. The volume only lacks A
 `dataplane/system_objects.py` adds when the first writer starts.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

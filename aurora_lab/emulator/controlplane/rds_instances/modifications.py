@@ -4,8 +4,6 @@ Some values change immediately. The others stay pending until the maintenance wi
 ApplyImmediately.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from time import time
 from typing import Any

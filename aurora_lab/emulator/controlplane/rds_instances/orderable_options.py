@@ -1,7 +1,5 @@
 """The instance classes and storage types that can be ordered for RDS for PostgreSQL."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import product
 

@@ -1,7 +1,5 @@
 """The reconcile step that applies DB parameter group values to the servers of RDS instances."""
 
-from __future__ import annotations
-
 from aurora_lab.emulator.controlplane.controllers.parameter_sync import sync_instance_parameters
 from aurora_lab.emulator.controlplane.rds_instances.controller import RdsInstanceController, ReplicationGroup
 from aurora_lab.emulator.controlplane.schema.documents import (

@@ -1,7 +1,5 @@
 """Stores and updates the documents of RDS instances for the API actions, and checks their status."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Read replica promotion, and Multi-AZ failover from an RDS instance's primary to its standby."""
 
-from __future__ import annotations
-
 from aurora_lab.emulator.controlplane.controllers.controller import complete_failover, complete_transition
 from aurora_lab.emulator.controlplane.rds_instances.controller import RdsInstanceController
 from aurora_lab.emulator.controlplane.schema.documents import Instance, active_server_id

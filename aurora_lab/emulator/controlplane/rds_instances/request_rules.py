@@ -1,7 +1,5 @@
 """The implemented, stored-only and rejected request parameters of RDS for PostgreSQL (see `RequestRules`)."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from aurora_lab.emulator.controlplane.api.request_rules import NotApplicable, RequestRules

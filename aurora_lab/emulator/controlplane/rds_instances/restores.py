@@ -1,7 +1,5 @@
 """Restores an RDS instance from a DB snapshot, or from another instance at a point in time."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any
 

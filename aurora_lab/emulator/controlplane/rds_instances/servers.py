@@ -1,7 +1,5 @@
 """Starts and stops the servers of an RDS instance, and records the results in its document."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial

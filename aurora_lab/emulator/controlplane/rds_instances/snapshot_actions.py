@@ -1,7 +1,5 @@
 """The API actions on DB snapshots of RDS instances: create, describe, copy, share and delete."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from operator import itemgetter
 from typing import Any

@@ -3,8 +3,6 @@
 The API actions are in `snapshot_actions.py`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path

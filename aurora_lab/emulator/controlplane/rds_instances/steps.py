@@ -28,8 +28,6 @@ and every step is idempotent. Each pass runs the first step that applies:
 The standby and the replicas are created in the background, so that they never delay a failover.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from datetime import UTC, datetime

@@ -3,8 +3,6 @@
 The statuses and time limits are those of a cluster (`clusters/stopping.py`).
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from aurora_lab.emulator.controlplane.clusters.stopping import (

@@ -1,7 +1,5 @@
 """The storage types of RDS instances, their limits, and the validation of storage requests."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from datetime import timedelta

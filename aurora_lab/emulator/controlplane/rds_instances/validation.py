@@ -1,7 +1,5 @@
 """Validates requests that create or modify an RDS instance, and raises AWS's errors."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partial
 from typing import Any

@@ -1,7 +1,5 @@
 """The daily backup window and the weekly maintenance window of an RDS instance, which must not overlap."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from itertools import product
 from typing import Any

@@ -1,7 +1,5 @@
 """The actions that create an Aurora read replica of an RDS for PostgreSQL instance, and promote it (FACTS 19.1)."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import (

@@ -15,8 +15,6 @@ stream from that server (`dataplane/global_plane.py`). The cluster's `_lab.repli
     deleting    remove the storage server and the slot, then delete as usual
 """
 
-from __future__ import annotations
-
 import logging
 from contextlib import suppress
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The lab API's route for savepoints."""
 
-from __future__ import annotations
-
 import re
 import sqlite3
 import threading

@@ -4,8 +4,6 @@ The copy is what `kill -9` of the region and its servers would leave behind. Eve
 step has to finish first, and no client is disconnected.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack

@@ -4,8 +4,6 @@ A cluster's instances and storage nodes hold mostly the same bytes, and so do co
 stored once, and a file is read again only if its inode, size or modification time has changed.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Finds the owners of the resource names that a lesson needs, and transfers or removes a lesson's resources."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from fnmatch import fnmatchcase
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Makes one lesson's savepoints, compares the lab with them, and rolls back to them."""
 
-from __future__ import annotations
-
 import base64
 import logging
 import shutil

@@ -9,8 +9,6 @@
 Another author's change to a replaced or removed resource is a *loss*, which the learner has to accept.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 

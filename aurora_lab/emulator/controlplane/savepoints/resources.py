@@ -1,7 +1,5 @@
 """Lists the lab's resources, and finds those that belong together."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path

@@ -4,8 +4,6 @@ Their servers are killed and their documents deleted. Then files and documents a
 the servers, as after a restart of the region. If the region dies in between, the next rollback starts over.
 """
 
-from __future__ import annotations
-
 import base64
 import zlib
 from collections.abc import Callable, Collection, Sequence

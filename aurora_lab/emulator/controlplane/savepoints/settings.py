@@ -1,7 +1,5 @@
 """Reads and restores the settings that affect everybody's clusters: outages, lags and the clock."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Any
 

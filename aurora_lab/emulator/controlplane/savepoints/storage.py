@@ -7,8 +7,6 @@
 Savepoints are a cache. If one is missing or unreadable, a cell runs without a rollback.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

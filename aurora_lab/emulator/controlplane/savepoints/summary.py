@@ -1,7 +1,5 @@
 """Summarizes the state of a lesson's resources, to tell whether they have changed, and how."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Sequence
 from contextlib import suppress

@@ -3,8 +3,6 @@
 A document has AWS's fields, plus the emulator's private fields under `_lab`.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final, TypedDict, TypeIs
 
 from aurora_lab.emulator.controlplane.schema.shapes import (

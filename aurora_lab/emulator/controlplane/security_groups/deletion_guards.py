@@ -4,8 +4,6 @@ On AWS, their network interfaces block deletion (EC2 API `DeleteSecurityGroup`, 
 moto serves EC2, and doesn't know about databases.
 """
 
-from __future__ import annotations
-
 import importlib
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Connects moto's EC2 to RDS: summaries of subnets and VPCs that RDS reads, and the ids of the default VPC."""
 
-from __future__ import annotations
-
 import importlib
 from collections.abc import Iterator
 from contextlib import contextmanager

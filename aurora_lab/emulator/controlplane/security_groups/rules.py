@@ -8,8 +8,6 @@ Users' programs have no network of their own. They count as being in the default
 database they connect to (`user_programs_source`).
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Summarizes each VPC in the store, so that RDS can check placement and evaluate rules without loading EC2."""
 
-from __future__ import annotations
-
 import importlib
 from collections.abc import Mapping
 from typing import Any, Final

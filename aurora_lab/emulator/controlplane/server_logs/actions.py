@@ -1,7 +1,5 @@
 """The server log component, and its actions DescribeDBLogFiles and DownloadDBLogFilePortion."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Mapping, Sequence
 from pathlib import Path

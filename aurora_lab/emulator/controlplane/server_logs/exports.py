@@ -7,8 +7,6 @@ instance                                        each pause and resume of a serve
 upgrade                                         nothing: only RDS instances have it, and they aren't upgraded here
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from datetime import datetime

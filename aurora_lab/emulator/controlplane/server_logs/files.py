@@ -7,8 +7,6 @@ Clients download a log in many portions and list its files repeatedly, so no cal
 scans only new data, and a portion is read directly from its offset.
 """
 
-from __future__ import annotations
-
 import csv
 import io
 import math

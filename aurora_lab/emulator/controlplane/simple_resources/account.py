@@ -1,7 +1,5 @@
 """DescribeAccountAttributes and DescribeSourceRegions: quotas, their usage, and the Regions to copy from."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 

@@ -5,8 +5,6 @@ are signed by its own CA, whose bundle clients verify against. Responses therefo
 thumbprints would not match that bundle.
 """
 
-from __future__ import annotations
-
 import re
 import ssl
 from datetime import UTC, datetime

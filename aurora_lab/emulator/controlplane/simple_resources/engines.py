@@ -1,7 +1,5 @@
 """The engines and versions that this region can run: Aurora PostgreSQL, Aurora MySQL and RDS for PostgreSQL."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import date, timedelta
 from operator import itemgetter

@@ -1,7 +1,5 @@
 """DescribeEvents and DescribeEventCategories: the region's event log in the API's format."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import datetime, timedelta
 

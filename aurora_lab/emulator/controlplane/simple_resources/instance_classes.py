@@ -1,7 +1,5 @@
 """The DB instance classes, and DescribeOrderableDBInstanceOptions."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from itertools import product

@@ -4,8 +4,6 @@ AWS creates a default group for each engine and major version, such as `default:
 members of it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from operator import itemgetter
 from typing import Any

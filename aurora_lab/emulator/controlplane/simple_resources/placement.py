@@ -7,8 +7,6 @@ A well-formed subnet id that EC2 has never had passes every check, so that progr
 exist, because it decides who can connect.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any

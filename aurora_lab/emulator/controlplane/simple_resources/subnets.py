@@ -1,7 +1,5 @@
 """DB subnet groups, which determine a database's VPC and the Availability Zones that its instances can be in."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Sequence
 from operator import itemgetter

@@ -1,7 +1,5 @@
 """Tags on RDS resources. Any existing resource with an ARN can be tagged."""
 
-from __future__ import annotations
-
 import unicodedata
 from collections.abc import Mapping, Sequence
 from typing import Any, Final

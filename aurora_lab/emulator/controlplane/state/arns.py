@@ -4,8 +4,6 @@ An ARN of another Region, account or resource type matches nothing here, even if
 resource. Code that used only that name could delete the wrong cluster.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ The record is the lab's only proof that a resource belongs to a lesson. A resour
 an earlier release, belongs to the user. Records are kept after a deletion, because a rename deletes the old document.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from functools import partial

@@ -10,8 +10,6 @@ An instance's document has `_lab.pause` from the start of a pause until the inst
 Times are in seconds since the epoch. The instance's status stays `available` throughout (FACTS 5.16).
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Collection, Mapping
 from time import monotonic

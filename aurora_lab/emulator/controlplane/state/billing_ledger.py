@@ -10,8 +10,6 @@ Each entry is written in the transaction that causes it, so it survives a kill o
 converted to lab time when the bill is computed. After a kill, the time until the next start counts as running.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.schema.documents import (

@@ -1,7 +1,5 @@
 """The lab clock: simulated time in which AWS's documented durations pass `scale` times faster."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 

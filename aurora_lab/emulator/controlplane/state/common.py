@@ -1,7 +1,5 @@
 """Helpers that API actions share: document lookup, Describe filters, engine families and account quotas."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Final
 

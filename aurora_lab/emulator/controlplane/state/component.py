@@ -3,8 +3,6 @@
 A component that needs a thread is a `Reconciler`, which runs a reconcile loop.
 """
 
-from __future__ import annotations
-
 import logging
 import re
 import threading

@@ -1,7 +1,5 @@
 """Answers questions about the documents of clusters and instances."""
 
-from __future__ import annotations
-
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     INSTANCE,

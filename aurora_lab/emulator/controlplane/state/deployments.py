@@ -1,7 +1,5 @@
 """The documents of blue/green deployments, and the restrictions on their clusters."""
 
-from __future__ import annotations
-
 from typing import Any, Final, TypedDict
 
 from aurora_lab.emulator.controlplane.schema.documents import Cluster, find_cluster

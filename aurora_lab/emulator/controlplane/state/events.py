@@ -1,7 +1,5 @@
 """Emits the events of Aurora and RDS with AWS's ids, categories and exact texts, from `event_texts.toml`."""
 
-from __future__ import annotations
-
 import tomllib
 from collections.abc import Mapping
 from dataclasses import dataclass

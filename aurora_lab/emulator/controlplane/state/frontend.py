@@ -3,8 +3,6 @@
 A client has only one `PGHOSTADDR` and one `PGPORT`, so there is one router, and the host name selects the Region.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from collections.abc import Callable, Collection, Iterable

@@ -7,8 +7,6 @@ A `GlobalCluster` is stored in the lab's first Region. Each member's document ha
     storage  for a secondary cluster, the server that emulates its storage: `{"resource": …, "port": …}`
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Final, TypedDict
 

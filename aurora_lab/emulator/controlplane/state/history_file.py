@@ -4,8 +4,6 @@ A save appends only the entries that are new. The file is separate from the stat
 isn't flushed, and may be lost without harm to any resource.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import sqlite3

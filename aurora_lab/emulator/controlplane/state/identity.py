@@ -1,7 +1,5 @@
 """A region's permanent names and secrets, and random resource ids."""
 
-from __future__ import annotations
-
 import secrets
 import string
 from dataclasses import asdict, dataclass

@@ -6,8 +6,6 @@ Older releases lost their keys when the region stopped. An unknown key therefore
 and is rejected only for a new cluster or snapshot.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any, Final
 

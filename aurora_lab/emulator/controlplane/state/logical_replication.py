@@ -1,7 +1,5 @@
 """The limits and server parameters of a cluster that subscribes to another, with one subscription per database."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from aurora_lab.emulator.controlplane.schema.documents import Cluster

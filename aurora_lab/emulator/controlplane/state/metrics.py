@@ -1,7 +1,5 @@
 """Holds a Region's metrics in memory: the region's own in the namespace AWS/RDS, and those that users publish."""
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from collections.abc import Collection, Iterable, Mapping, Sequence

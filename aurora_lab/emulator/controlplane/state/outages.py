@@ -3,8 +3,6 @@
 `lab_api/faults.py` starts and ends these outages. One that a lesson's cell starts affects only that lesson's databases.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, REGION, Instance

@@ -4,8 +4,6 @@ Most control plane code depends only on this. `region.py` adds the controllers t
 documents. It imports every component, and no component imports it.
 """
 
-from __future__ import annotations
-
 import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Determines the engine and version that run a cluster, a replication group or a DSQL cluster."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from aurora_lab.emulator.controlplane.engines.engine import Engine

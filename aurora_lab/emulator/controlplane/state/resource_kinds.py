@@ -1,7 +1,5 @@
 """Defines how the kinds of stored documents relate to each other, and which kinds savepoints leave out."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final

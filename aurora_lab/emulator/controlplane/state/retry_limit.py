@@ -1,7 +1,5 @@
 """The retry limit: how long a failing step is retried before it counts as unrecoverable."""
 
-from __future__ import annotations
-
 from aurora_lab.common.timeouts import StallTimeout
 
 

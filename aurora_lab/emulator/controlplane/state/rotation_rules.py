@@ -1,7 +1,5 @@
 """Parses the schedule of a secret's rotation (Secrets Manager API `RotationRulesType`)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """The statuses of a cluster that has failed, or whose KMS key can't be used."""
 
-from __future__ import annotations
-
 KEY_INACCESSIBLE_RECOVERABLE = "inaccessible-encryption-credentials-recoverable"
 """The key can't be used. The cluster can be started again once the key is back (FACTS 11.17)."""
 KEY_INACCESSIBLE = "inaccessible-encryption-credentials"

@@ -3,8 +3,6 @@
 Each violation raises an AWS error.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from typing import Any

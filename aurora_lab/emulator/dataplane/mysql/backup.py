@@ -10,8 +10,6 @@
 An image, from which a volume is restored (`replay.py`), has the folders `base` and `log`, and `end.json`.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import threading

@@ -5,8 +5,6 @@ length, end position and flags. A transaction starts with an event that has its 
 microseconds.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -8,8 +8,6 @@ starts a new *generation*, which is recorded in the volume's `log.json` as soon 
   generation moves on to the next one. Any other reader is cloned again (`readers.py`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path

@@ -4,8 +4,6 @@ A new volume gets its master user and initial database. A volume from an earlier
 schema, and its tables are converted to InnoDB.
 """
 
-from __future__ import annotations
-
 import logging
 from dataclasses import replace
 

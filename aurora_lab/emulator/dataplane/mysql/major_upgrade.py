@@ -4,8 +4,6 @@ The volume itself is only read. So the old writer can start again until `create_
 `volume/upgraded`. From then on, `activate_upgraded_copy` always completes the upgrade.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

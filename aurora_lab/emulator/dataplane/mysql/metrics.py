@@ -3,8 +3,6 @@
 A server's replication position is the number of transactions that it has executed.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import partial
 from time import time

@@ -1,7 +1,5 @@
 """Applies an instance's parameters to its running MySQL server."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The data plane of an Aurora MySQL cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Clones MySQL readers from the writer, starts their replication, and checks its health."""
 
-from __future__ import annotations
-
 import logging
 import math
 import re

@@ -7,8 +7,6 @@ incomplete restore.
 Replication disables every scheduled event that it creates or alters, so events get back their status on the writer.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise

@@ -4,8 +4,6 @@ Replication marks each event that it creates or alters as REPLICA_SIDE_DISABLED,
 the writer's status is derived from the base backup and the statements in the binlog.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from itertools import islice

@@ -7,8 +7,6 @@ They come from three layers, each of which overrides the one before:
 - fixed options that replication, backups and TLS need
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from zlib import crc32

@@ -4,8 +4,6 @@ The volume is the data directory `volume/seed`, and the current writer's server 
 data, as on Aurora. Each reader has a copy, which replicates from the writer by GTID.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress

@@ -1,7 +1,5 @@
 """Administrator connections to MySQL servers, which have timeouts and are reused between measurements."""
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress

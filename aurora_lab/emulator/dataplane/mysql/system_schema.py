@@ -1,7 +1,5 @@
 """Installs `system.sql` into the `mysql` schema of a template or a volume (FACTS 12.20)."""
 
-from __future__ import annotations
-
 from hashlib import sha256
 from importlib.resources import files
 

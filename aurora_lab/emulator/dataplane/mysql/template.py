@@ -3,8 +3,6 @@
 It is created once for each version, which takes about five seconds.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 import secrets

@@ -10,8 +10,6 @@ which the Free Software Foundation claims no copyright. On Debian 12 (amd64), wi
     localedef --no-archive -i en_US -f UTF-8 ./en_US.utf8
 """
 
-from __future__ import annotations
-
 import ctypes
 import mmap
 import os

@@ -4,8 +4,6 @@ The search order is $AURORA_LAB_MYSQL_BIN (unless its MySQL is too old), the lab
 system's `mysqld`. If that variable is set, new clusters default to the version in its folder.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

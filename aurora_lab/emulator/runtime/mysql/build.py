@@ -1,7 +1,5 @@
 """Compiles the library for MySQL servers. `runtime/rebuild.py` calls this with the pinned compiler."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Callable, Iterator, Sequence

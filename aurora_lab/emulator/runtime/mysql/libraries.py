@@ -4,8 +4,6 @@ Builds for Linux are checked in under `compiled/`, so that users need no compile
 Other systems compile `aurora.c` on first use (`local_build.py`).
 """
 
-from __future__ import annotations
-
 import platform
 import sys
 from pathlib import Path

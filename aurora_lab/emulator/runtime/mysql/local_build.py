@@ -4,8 +4,6 @@ The system's compiler takes about a second. If there is none, the pinned compile
 afterwards.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import platform

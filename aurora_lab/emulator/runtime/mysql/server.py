@@ -4,8 +4,6 @@ Like a PostgreSQL server (`processes.py`), a MySQL server is identified by its d
 its command line, and its process id in `mysqld.pid`. It is a single process without children.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 import signal

@@ -5,8 +5,6 @@ Before that they differed, and 3.05 was compatible with MySQL 8.0.32, for exampl
 the newest 8.4 on conda-forge.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from pathlib import Path

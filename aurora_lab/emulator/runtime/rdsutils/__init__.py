@@ -4,8 +4,6 @@
 need no compiler. `runtime/rebuild.py` rebuilds them. Other systems run without the library.
 """
 
-from __future__ import annotations
-
 import platform
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Compiles `rdsutils.c`. `runtime/rebuild.py` calls this with the pinned compiler and headers."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path

@@ -4,8 +4,6 @@ Libraries for Linux are checked in next to `relay.c`, and `runtime/rebuild.py` r
 Python.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import sys

@@ -4,8 +4,6 @@ The C files describe their libraries. Those for Linux are checked in next to the
 them. Other systems run without them.
 """
 
-from __future__ import annotations
-
 import platform
 import sys
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Tests that the table of environment variables matches the source."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from functools import cache

@@ -1,7 +1,5 @@
 """Tests of the conversion of help texts to Markdown."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.cli.authoring.reference.markdown import format_docstring, format_prose

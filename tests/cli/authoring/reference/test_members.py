@@ -1,7 +1,5 @@
 """Tests of how a class's members are described."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.cli.authoring.reference.members import find_members, render_members

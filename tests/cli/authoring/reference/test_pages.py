@@ -3,8 +3,6 @@
 The tests of completeness read the committed pages, and find the public names without the generator's help.
 """
 
-from __future__ import annotations
-
 import re
 import tomllib
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Tests the conversion of the learners' notebooks to pages of the site."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

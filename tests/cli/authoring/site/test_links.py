@@ -1,7 +1,5 @@
 """Tests the check of the built site's links and resources."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

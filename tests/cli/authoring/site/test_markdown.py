@@ -1,7 +1,5 @@
 """Tests the adaptation of GitHub's Markdown to Python-Markdown."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.cli.authoring.site.markdown import to_python_markdown

@@ -1,7 +1,5 @@
 """Tests the order of the site's navigation."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.cli.authoring.site.navigation import build_navigation, search_boost

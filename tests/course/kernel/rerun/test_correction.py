@@ -1,7 +1,5 @@
 """Tests which edits of an answer leave its experiment as it is."""
 
-from __future__ import annotations
-
 import ast
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests that undo follows a lesson's cells through the learner's edits, on the fake region."""
 
-from __future__ import annotations
-
 import os
 import time
 from dataclasses import replace

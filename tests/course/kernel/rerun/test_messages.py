@@ -1,7 +1,5 @@
 """Tests the cards about a rollback, for each kind of change, loss and obstacle."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.common.changes import UNREADABLE, Change, Preview, Verb

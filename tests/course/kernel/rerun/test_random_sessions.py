@@ -4,8 +4,6 @@ Nobody else's work disappears unasked, a protected cluster or a manual snapshot 
 missing one, and a correction with nothing else at stake asks nothing and starts from the same state.
 """
 
-from __future__ import annotations
-
 import random
 from contextlib import ExitStack
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Tests running cells again, in kernels of this process on the fake region."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Tests running cells again, in a kernel that is driven as JupyterLab or VS Code drives it."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from concurrent.futures import ThreadPoolExecutor

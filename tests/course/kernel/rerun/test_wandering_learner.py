@@ -4,8 +4,6 @@ A known wrong answer never gets a green card, a right one gets it by doing what 
 the saved notebook a point for each green card.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import re

@@ -1,7 +1,5 @@
 """Tests that the API denies requests from web pages, foreign host names and other local users."""
 
-from __future__ import annotations
-
 import http.client
 import http.server
 import json

@@ -1,7 +1,5 @@
 """Tests that the WSGI application answers invalid requests with AWS's errors, in each protocol."""
 
-from __future__ import annotations
-
 import base64
 import json
 import logging

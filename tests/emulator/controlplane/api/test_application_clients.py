@@ -1,7 +1,5 @@
 """Tests the API application over HTTP with real clients: boto3 and the AWS CLI."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Checks that every error the control plane raises with `aws_error` exists in its service's API model."""
 
-from __future__ import annotations
-
 import ast
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests that parameters which AWS has added since the actions were written are rejected by name."""
 
-from __future__ import annotations
-
 import json
 import tomllib
 from collections.abc import Iterator

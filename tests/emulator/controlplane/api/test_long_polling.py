@@ -1,7 +1,5 @@
 """Tests long polling: a waiter gets its response once the state changes, without exhausting the server's threads."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Tests that responses are paginated for every operation that AWS paginates."""
 
-from __future__ import annotations
-
 import itertools
 from typing import Any
 

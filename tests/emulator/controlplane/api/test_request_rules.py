@@ -1,7 +1,5 @@
 """Tests that `RequestRules` cover every request parameter, so that none is silently ignored."""
 
-from __future__ import annotations
-
 import inspect
 import re
 from importlib import import_module

@@ -1,7 +1,5 @@
 """Tests the API's HTTP server: malformed requests, port selection, shutdown and memory use."""
 
-from __future__ import annotations
-
 import os
 import socket
 import sys

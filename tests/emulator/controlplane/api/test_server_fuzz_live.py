@@ -1,7 +1,5 @@
 """Fuzzes the API of a real region with malformed requests."""
 
-from __future__ import annotations
-
 import psutil
 import pytest
 

@@ -1,7 +1,5 @@
 """Tests of the auto scaling controller, one reconcile pass at a time, in a region without servers."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests reader auto scaling under real load, through boto3."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests of the Application Auto Scaling API through boto3: targets, policies, tags, pages and errors."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Any

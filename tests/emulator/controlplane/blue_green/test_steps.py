@@ -1,7 +1,5 @@
 """A blue/green deployment from its creation to its deletion, on fake servers (FACTS 16.10 to 16.15)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

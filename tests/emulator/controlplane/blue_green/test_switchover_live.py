@@ -1,7 +1,5 @@
 """Blue/green deployments on real servers: switchovers, and the changes that prevent them."""
 
-from __future__ import annotations
-
 import time
 from functools import partial
 from typing import Any

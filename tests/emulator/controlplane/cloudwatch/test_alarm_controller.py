@@ -1,7 +1,5 @@
 """Tests of CloudWatch alarms: evaluation, notifications, history, persistence and validation."""
 
-from __future__ import annotations
-
 import json
 from datetime import UTC, datetime, timedelta
 from pathlib import Path

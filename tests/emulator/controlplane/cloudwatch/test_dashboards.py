@@ -1,7 +1,5 @@
 """Dashboards and Contributor Insights rules are recorded, listed, tagged and deleted."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError

@@ -1,7 +1,5 @@
 """Publishing, listing and reading metrics, as CloudWatch's API reference describes them."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

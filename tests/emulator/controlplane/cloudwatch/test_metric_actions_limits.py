@@ -1,7 +1,5 @@
 """The limits of requests that publish and read metrics, from both sides."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """CloudWatch's three protocols, its pages of alarms, and its tags."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import botocore.session

@@ -1,7 +1,5 @@
 """Tests of the actions that create, modify and delete Aurora PostgreSQL clusters, with fake servers."""
 
-from __future__ import annotations
-
 import re
 from datetime import datetime, timedelta
 from typing import Any

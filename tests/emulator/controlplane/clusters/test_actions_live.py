@@ -1,7 +1,5 @@
 """Creating, modifying, stopping and renaming real clusters through boto3."""
 
-from __future__ import annotations
-
 import psycopg
 import pytest
 

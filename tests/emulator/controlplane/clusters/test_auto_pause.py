@@ -1,7 +1,5 @@
 """Which serverless instances pause, and which resume together, on fake servers (FACTS 5.14 to 5.20)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

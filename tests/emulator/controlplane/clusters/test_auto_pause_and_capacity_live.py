@@ -1,7 +1,5 @@
 """Tests Serverless v2 on a real region: capacity ranges, scaling under load, auto-pause and resume."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Iterator

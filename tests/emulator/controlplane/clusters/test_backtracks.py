@@ -1,7 +1,5 @@
 """Tests of which backtrack requests the API accepts, with fake servers."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from typing import Any
 

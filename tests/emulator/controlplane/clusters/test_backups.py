@@ -1,7 +1,5 @@
 """Tests of describing, deleting and tagging the automated backups of clusters, with fake servers."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A cluster's continuous backup: the restore window, automated snapshots and retained backups."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """A real region with as many clusters as AWS's quota allows."""
 
-from __future__ import annotations
-
 import psutil
 import pytest
 from botocore.exceptions import ClientError

@@ -1,7 +1,5 @@
 """Tests that the cluster controller reconciles fake servers with the cluster's documents."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests that a reader leaves the endpoints while it fails its health check or lags too far."""
 
-from __future__ import annotations
-
 import threading
 
 import pytest

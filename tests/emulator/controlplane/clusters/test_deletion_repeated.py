@@ -1,7 +1,5 @@
 """Deleting a resource twice returns AWS's exact errors, which tools rely on after an interrupted run."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from typing import Any

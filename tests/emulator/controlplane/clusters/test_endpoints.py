@@ -1,7 +1,5 @@
 """Tests of the status of a cluster's writer and reader endpoints."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from support.fakes.region import FakeRegion, start_two_fake_regions

@@ -1,7 +1,5 @@
 """The instances that a real cluster's writer, reader and custom endpoints resolve to."""
 
-from __future__ import annotations
-
 import sys
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """CreateDBCluster with express configuration, on fake servers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

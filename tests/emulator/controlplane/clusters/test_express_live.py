@@ -1,7 +1,5 @@
 """A cluster with express configuration on real servers: who can sign in, and how, over its whole life."""
 
-from __future__ import annotations
-
 import json
 import sys
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests how a cluster gets a writer again if its AZ is down and no reader runs (FACTS 4.12)."""
 
-from __future__ import annotations
-
 import pytest
 from botocore.exceptions import ClientError
 

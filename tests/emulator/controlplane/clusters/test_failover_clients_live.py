@@ -1,7 +1,5 @@
 """A failover with unmodified clients: the AWS CLI, psql and psycopg."""
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A failover goes on if one of its servers fails, on fake servers."""
 
-from __future__ import annotations
-
 from aurora_lab.emulator.dataplane.types import ClusterError
 from support.fakes.health_checks import speed_up_health_checks
 from support.waiting import eventually

@@ -1,7 +1,5 @@
 """Failover and reader failure in a real cluster, as seen through endpoints and open connections."""
 
-from __future__ import annotations
-
 import psycopg
 import pytest
 

@@ -1,7 +1,5 @@
 """Tests what the region records about a failover, with fake servers."""
 
-from __future__ import annotations
-
 import re
 from datetime import timedelta
 

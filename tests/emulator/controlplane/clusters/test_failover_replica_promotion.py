@@ -1,7 +1,5 @@
 """Tests of failover and replica promotion in a cluster, with fake servers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """How injected faults begin, take effect and end, with fake servers and storage nodes."""
 
-from __future__ import annotations
-
 import json
 import random
 import time

@@ -1,7 +1,5 @@
 """Aurora's fault injection queries on a real cluster: their effects, and how they end."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Tests of the actions on Aurora DB instances, and of changes that wait for a maintenance window."""
 
-from __future__ import annotations
-
 import re
 from datetime import UTC, datetime, timedelta
 from pathlib import Path

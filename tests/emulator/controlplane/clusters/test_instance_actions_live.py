@@ -1,7 +1,5 @@
 """The instances of a real cluster: their roles, and how parameter groups reach them."""
 
-from __future__ import annotations
-
 import psycopg
 import pytest
 

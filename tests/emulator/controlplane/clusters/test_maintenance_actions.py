@@ -1,7 +1,5 @@
 """Tests of describing and applying pending maintenance actions."""
 
-from __future__ import annotations
-
 from aurora_lab.emulator.controlplane.clusters.maintenance_actions import MAINTENANCE_ACTIONS, OPT_IN_TYPES
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, LEGACY_VERSION, MYSQL_VERSIONS
 from support.fakes.documents import store_cluster

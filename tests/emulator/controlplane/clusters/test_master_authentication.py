@@ -1,7 +1,5 @@
 """MasterUserAuthenticationType, on fake servers."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

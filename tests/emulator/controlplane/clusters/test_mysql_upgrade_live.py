@@ -1,7 +1,5 @@
 """Major version upgrades of Aurora MySQL from version 3 to 8.4. A failed or interrupted upgrade loses no data."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from pathlib import Path

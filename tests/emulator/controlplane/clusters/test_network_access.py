@@ -1,7 +1,5 @@
 """Clusters with an internet access gateway: restrictions, restores, and moves into and out of a VPC."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

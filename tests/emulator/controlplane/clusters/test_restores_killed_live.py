@@ -1,7 +1,5 @@
 """Tests that a region that is killed during snapshots and restores completes them after a restart."""
 
-from __future__ import annotations
-
 import os
 import threading
 import time

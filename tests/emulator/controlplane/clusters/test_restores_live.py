@@ -1,7 +1,5 @@
 """Tests snapshot restores, point-in-time restores and clones through boto3."""
 
-from __future__ import annotations
-
 import json
 import os
 from datetime import UTC, datetime, timedelta

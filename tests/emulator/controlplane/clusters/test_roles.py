@@ -1,7 +1,5 @@
 """Adding IAM roles to a cluster, and removing them."""
 
-from __future__ import annotations
-
 import pytest
 
 ROLE = "arn:aws:iam::123456789012:role/import"

@@ -1,7 +1,5 @@
 """Tests of cluster snapshots, their copies and restores, with fake servers."""
 
-from __future__ import annotations
-
 import threading
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """How a cluster recovers when servers and Availability Zones fail and come back, on fake servers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests that the steps of a cluster upgrade are idempotent."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """How an upgrade ends, and which events it emits, with a fake in place of the engine's own part."""
 
-from __future__ import annotations
-
 import re
 from types import SimpleNamespace
 

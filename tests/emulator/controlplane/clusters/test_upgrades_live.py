@@ -1,7 +1,5 @@
 """Tests engine upgrades through boto3: data, concurrent writes, failed prechecks and interruptions."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

@@ -1,7 +1,5 @@
 """LZ4 compression and ICU collations across restores and engine upgrades."""
 
-from __future__ import annotations
-
 import pytest
 
 from support.live.region import LocalRegion, delete_cluster, unique_name

@@ -1,7 +1,5 @@
 """Tests that invalid cluster requests return AWS's errors. They change nothing, so they share a region."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Tests a cluster volume through the API: AZ outages, lost quorums and rebuilt storage nodes."""
 
-from __future__ import annotations
-
 import contextlib
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """Deleting and stopping cancel the background steps that they would otherwise wait for."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests that the capacity curves, from which serverless instances are billed, count each second once."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from contextlib import closing

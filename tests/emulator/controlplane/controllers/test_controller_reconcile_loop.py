@@ -3,8 +3,6 @@
 They count reconcile passes instead of measuring time.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Tests that a server which can never start ends in the status `failed`, without repeated events."""
 
-from __future__ import annotations
-
 import secrets
 from typing import NoReturn
 

@@ -1,7 +1,5 @@
 """Compares metrics with what a client measures, or with the work that it has done, on each engine."""
 
-from __future__ import annotations
-
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Tests that an idle cluster is rarely measured, and is measured immediately when it is used."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The CloudWatch metrics that follow from known measurements (FACTS 8.31, 8.33, 21.6, 21.11)."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """CloudWatch metrics of real servers: CPU, connections, replica lag and billed I/O."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests of how long a controller sleeps until a maintenance window opens."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """The metadata of a result's columns, as PostgreSQL's JDBC driver reports it."""
 
-from __future__ import annotations
-
 import pytest
 from psycopg.postgres import types
 

@@ -1,7 +1,5 @@
 """The Data API's column metadata and unsupported types, on a real server."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

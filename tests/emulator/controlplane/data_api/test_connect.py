@@ -1,7 +1,5 @@
 """Why the Data API can't open a session."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError

@@ -1,7 +1,5 @@
 """The Data API on Aurora MySQL, as a master user whose password is in Secrets Manager."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor

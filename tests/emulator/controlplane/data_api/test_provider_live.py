@@ -1,7 +1,5 @@
 """The Data API on a real cluster: values, transactions, batches and errors."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor

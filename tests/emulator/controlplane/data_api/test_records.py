@@ -1,7 +1,5 @@
 """How the Data API returns arrays and JSON records, and which results it can't return."""
 
-from __future__ import annotations
-
 import pytest
 from psycopg.postgres import types
 

@@ -1,7 +1,5 @@
 """The PostgreSQL types and encodings of the Data API's parameters."""
 
-from __future__ import annotations
-
 import pytest
 from psycopg.postgres import types
 

@@ -1,7 +1,5 @@
 """The Data API's named parameters, and its conversion of PostgreSQL values to fields."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

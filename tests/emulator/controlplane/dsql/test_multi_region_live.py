@@ -1,7 +1,5 @@
 """Multi-Region DSQL clusters: several endpoints of one database (FACTS 10.32, 10.35)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The DSQL API and the linking of clusters, without servers (FACTS 10.14, 10.33, 10.35)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any

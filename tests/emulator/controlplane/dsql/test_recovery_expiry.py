@@ -1,7 +1,5 @@
 """Tests that deleted DSQL clusters expire after their recovery period (FACTS 10.37)."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from unittest.mock import Mock
 

@@ -1,7 +1,5 @@
 """Point-in-time recovery of Aurora DSQL clusters (FACTS 10.37)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """The statements that DSQL refuses, and their nearest accepted relatives."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.emulator.controlplane.dsql.restrictions import validate_statement

@@ -1,7 +1,5 @@
 """DSQL's limits on tables and transactions (FACTS 10.11, 10.15), and its unsupported API parameters."""
 
-from __future__ import annotations
-
 import inspect
 import random
 from base64 import b64encode

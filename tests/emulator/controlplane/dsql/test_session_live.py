@@ -1,7 +1,5 @@
 """Aurora DSQL with real clients: commit conflicts, limits, unsupported SQL, auth tokens and restarts."""
 
-from __future__ import annotations
-
 import random
 import sys
 import time

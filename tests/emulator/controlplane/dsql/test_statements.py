@@ -1,7 +1,5 @@
 """Splitting, classifying, validating and rewriting DSQL statements."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Random histories of several DSQL sessions, each step compared with a model of snapshot isolation."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from typing import Any

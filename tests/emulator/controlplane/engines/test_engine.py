@@ -1,7 +1,5 @@
 """Tests that each engine implements the `Engine` interface."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 from typing import cast

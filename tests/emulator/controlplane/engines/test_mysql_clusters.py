@@ -1,7 +1,5 @@
 """Tests of creating, modifying and restoring Aurora MySQL clusters, with fake servers."""
 
-from __future__ import annotations
-
 import socket
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests of other RDS features with an Aurora MySQL cluster. Features that need PostgreSQL reject the cluster."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Aurora MySQL clusters through the RDS API and their endpoints, with common drivers."""
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

@@ -4,8 +4,6 @@ It makes the same boto3 calls in the same order as `python/example_code/aurora` 
 picks its choices from the responses, as the example's user would.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from botocore.exceptions import ClientError

@@ -1,7 +1,5 @@
 """Which installation runs a cluster when its version can't be installed."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

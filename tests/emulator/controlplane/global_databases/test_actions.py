@@ -1,7 +1,5 @@
 """Tests of the API actions for global databases, with fake servers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

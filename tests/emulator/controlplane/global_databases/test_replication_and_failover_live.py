@@ -1,7 +1,5 @@
 """Aurora Global Database on real servers: replication, switchover, failover and detaching (FACTS 9)."""
 
-from __future__ import annotations
-
 import random
 import time
 from collections.abc import Iterator

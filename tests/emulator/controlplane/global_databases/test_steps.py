@@ -1,7 +1,5 @@
 """Switchover, failover and removal of a global database's clusters, on fake servers (FACTS 9.6 to 9.16)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Auth tokens that are signed with the access key of an IAM user."""
 
-from __future__ import annotations
-
 import boto3
 import pytest
 

@@ -1,7 +1,5 @@
 """IAM database authentication: members of `rds_iam` log in with SigV4 tokens, other users with passwords."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """What the MySQL servers' plugin hears about an auth token."""
 
-from __future__ import annotations
-
 import socket
 import sys
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """IAM database authentication on Aurora MySQL: a user of AWSAuthenticationPlugin logs in with an auth token."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """A user's password is restored after a lease, even if the region was killed during the lease."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

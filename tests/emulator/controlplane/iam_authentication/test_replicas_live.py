@@ -1,7 +1,5 @@
 """Token logins on clusters that have no writer of their own."""
 
-from __future__ import annotations
-
 import pytest
 
 from support.live.global_database import OTHER_REGION, GlobalDatabase

@@ -1,7 +1,5 @@
 """Which IAM auth tokens let a user in, for RDS and for DSQL (FACTS 10.30). boto3 makes the tokens."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

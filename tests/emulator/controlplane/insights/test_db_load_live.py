@@ -1,7 +1,5 @@
 """Performance Insights: DB load by statement and by wait event."""
 
-from __future__ import annotations
-
 import threading
 from datetime import UTC, datetime, timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """The active sessions and wait events that Performance Insights samples from MySQL."""
 
-from __future__ import annotations
-
 import threading
 
 import pytest

@@ -1,7 +1,5 @@
 """Performance Insights on known samples. The load is the average number of active sessions."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterator
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Requests for details, metrics and reports that Performance Insights refuses."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError

@@ -1,7 +1,5 @@
 """The lab API's status and settings, on fake servers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The lab API's routing, tokens, SQL and errors, on fake servers."""
 
-from __future__ import annotations
-
 from decimal import Decimal
 from types import SimpleNamespace
 

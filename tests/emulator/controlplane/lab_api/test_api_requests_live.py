@@ -1,7 +1,5 @@
 """Tests the lab API of a real region: validation, authorization, replica lag and AZ faults."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

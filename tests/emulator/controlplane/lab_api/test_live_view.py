@@ -1,7 +1,5 @@
 """Tests what the live map gets, and that it leaves an idle cluster's servers alone."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from aurora_lab.emulator.controlplane.lab_api import live_view

@@ -1,7 +1,5 @@
 """Every field of the lab API's status, and its explanations of blocked connections."""
 
-from __future__ import annotations
-
 import os
 from unittest.mock import ANY
 

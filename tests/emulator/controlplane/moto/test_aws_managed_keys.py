@@ -1,7 +1,5 @@
 """Tests that RDS and KMS agree on the AWS managed keys, and on which keys can encrypt a database."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests of AWS managed policies."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

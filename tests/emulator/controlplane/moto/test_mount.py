@@ -1,7 +1,5 @@
 """Tests the services that moto provides on the region's port, and our patches to them, through boto3."""
 
-from __future__ import annotations
-
 import io
 import json
 import logging

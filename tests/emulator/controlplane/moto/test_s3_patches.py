@@ -1,7 +1,5 @@
 """Tests of what S3's requests cost, and of multipart objects."""
 
-from __future__ import annotations
-
 import random
 import tracemalloc
 from typing import Any

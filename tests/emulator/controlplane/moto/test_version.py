@@ -1,7 +1,5 @@
 """Tests of the bounds on moto's version."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import moto

@@ -1,7 +1,5 @@
 """Tests EventBridge rules and targets: input transformation, delivery and unsupported features."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

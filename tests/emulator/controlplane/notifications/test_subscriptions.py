@@ -1,7 +1,5 @@
 """Tests of RDS event subscriptions, and of event delivery through SNS and EventBridge."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

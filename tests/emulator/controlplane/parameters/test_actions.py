@@ -1,7 +1,5 @@
 """Tests of the actions on cluster and instance parameter groups."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

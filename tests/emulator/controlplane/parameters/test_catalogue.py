@@ -1,7 +1,5 @@
 """Tests of which PostgreSQL parameters a group offers, and which values they accept."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue

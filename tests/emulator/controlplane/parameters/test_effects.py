@@ -1,7 +1,5 @@
 """Tests of the PostgreSQL settings that result from a cluster's and an instance's parameter groups."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any

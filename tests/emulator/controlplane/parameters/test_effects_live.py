@@ -1,7 +1,5 @@
 """A value that a group accepts is in force on the server, or an event says that it isn't."""
 
-from __future__ import annotations
-
 import psycopg
 import pytest
 

@@ -1,7 +1,5 @@
 """Tests of evaluating the formulas in parameter values."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests the events about parameter values that AWS would punish, or that the lab caps."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.emulator.controlplane.parameters import effects, warnings

@@ -3,8 +3,6 @@
 Sessions are tested on real servers, in the tests of the proxies, DSQL and IAM authentication.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator
 from contextlib import closing

@@ -1,7 +1,5 @@
 """The lab's SCRAM client against its SCRAM server."""
 
-from __future__ import annotations
-
 import socket
 from concurrent.futures import ThreadPoolExecutor
 

@@ -1,7 +1,5 @@
 """The API actions on proxies, their endpoints and their targets, on fake servers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path

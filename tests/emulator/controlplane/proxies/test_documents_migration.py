@@ -1,7 +1,5 @@
 """Tests that proxy documents stored by earlier releases are repaired when a region opens."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests RDS Proxy's handshake, target health and events."""
 
-from __future__ import annotations
-
 import json
 import socket
 import ssl

@@ -1,7 +1,5 @@
 """Tests which statements pin a proxy session to its backend connection."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.emulator.controlplane.proxies.pinning import find_pin_reason

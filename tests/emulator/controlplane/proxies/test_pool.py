@@ -1,7 +1,5 @@
 """How a proxy's pool opens, shares and closes connections, with a fake server."""
 
-from __future__ import annotations
-
 import socket
 
 import pytest

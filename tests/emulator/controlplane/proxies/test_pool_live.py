@@ -1,7 +1,5 @@
 """Tests RDS Proxy's pool: connection sharing, pinning, limits and failovers."""
 
-from __future__ import annotations
-
 import threading
 from functools import partial
 

@@ -1,7 +1,5 @@
 """What a proxy's client receives for each kind of message, with a fake server."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.emulator.controlplane.proxies import connection

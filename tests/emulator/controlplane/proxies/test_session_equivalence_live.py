@@ -1,7 +1,5 @@
 """Tests that random sessions get the same results through a proxy as on direct connections."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any, cast
 

@@ -1,7 +1,5 @@
 """Tests that PostgreSQL's protocol behaves the same through RDS Proxy as without it."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 from typing import Any

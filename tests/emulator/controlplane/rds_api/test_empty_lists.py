@@ -1,7 +1,5 @@
 """Tests that Describe actions for unsupported resource types return empty lists instead of errors."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """A setting that the lab doesn't apply gets an event. One whose loss would cost data is refused."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError

@@ -3,8 +3,6 @@
 Each one needs a case in `support/fakes/labeled_parameters/`.
 """
 
-from __future__ import annotations
-
 import sys
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests how the RDS provider is assembled from the components' action classes."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.emulator.controlplane.components import COMPONENTS

@@ -1,7 +1,5 @@
 """Tests that each Describe action accepts the filters that AWS documents, and rejects others."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Any

@@ -4,6 +4,7 @@ SDKs omit flags, but Terraform and CloudFormation send them with either value.
 """
 
 import inspect
+from annotationlib import Format
 from contextlib import ExitStack, suppress
 from unittest.mock import patch
 
@@ -172,7 +173,7 @@ def test_every_flag_that_an_action_names_has_a_case(regions):
         (operation, name)
         for operation in model.operation_names
         if (action := getattr(regions[0].rds.provider, xform_name(operation), None))
-        for name, parameter in inspect.signature(action).parameters.items()
+        for name, parameter in inspect.signature(action, annotation_format=Format.STRING).parameters.items()
         if str(parameter.annotation).startswith("bool")
     }
     assert sorted(flags - WITHOUT_EFFECT - TESTED_WITH_THEIR_RESOURCE - {case[:2] for case in CASES}) == []

@@ -1,7 +1,5 @@
 """Tests of settings that a create or restore request can't carry, and that a later request sets."""
 
-from __future__ import annotations
-
 from support.fakes.read_back import (
     AURORA,
     NO_EXTENDED_SUPPORT,

@@ -3,8 +3,6 @@
 The numbers are those of the API reference, and of the user guides' pages on quotas and storage.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests that the providers' methods match the API models."""
 
-from __future__ import annotations
-
 import inspect
 from typing import Any
 

@@ -4,8 +4,6 @@ Terraform and CloudFormation rely on this: they plan a change for every attribut
 also fail on an unknown status while they wait, and on any error other than the resource's "not found".
 """
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.emulator.controlplane.state.kms_keys import AWS_MANAGED_KEY, AWS_MANAGED_KEY_IDS

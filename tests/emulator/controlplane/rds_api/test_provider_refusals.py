@@ -1,7 +1,5 @@
 """Requests that RDS refuses because of a parameter's value or a resource's state, each with its code and cause."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

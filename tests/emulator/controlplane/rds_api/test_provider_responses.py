@@ -1,7 +1,5 @@
 """Every field of the resources that RDS describes, for resources that were created with its defaults."""
 
-from __future__ import annotations
-
 from unittest.mock import ANY
 
 import pytest

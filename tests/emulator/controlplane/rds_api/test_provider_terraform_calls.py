@@ -1,7 +1,5 @@
 """Requests that Terraform's AWS provider sends for ordinary configurations, on fake servers."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError

@@ -1,7 +1,5 @@
 """Real RDS instances: creation, read replicas, replica promotion, and stopping."""
 
-from __future__ import annotations
-
 import psycopg
 import pytest
 

@@ -1,7 +1,5 @@
 """Automated snapshots and maintenance windows of RDS instances, on a fake data plane."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """Restoring real data from an automated snapshot of an RDS instance."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests that an RDS instance's whole restore window can be restored, and that shrinking it emits an event."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests how RDS instances, their replicas and, for comparison, Aurora behave in an AZ outage."""
 
-from __future__ import annotations
-
 import psycopg
 import pytest
 

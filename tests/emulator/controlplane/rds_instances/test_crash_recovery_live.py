@@ -1,7 +1,5 @@
 """RDS instances keep all acknowledged changes when the region is killed and restarted."""
 
-from __future__ import annotations
-
 import os
 import threading
 import time

@@ -1,7 +1,5 @@
 """Migrating a snapshot of a real RDS instance to an Aurora cluster."""
 
-from __future__ import annotations
-
 import pytest
 
 from support.live.rds_instances import create_rds_instance, instance_host

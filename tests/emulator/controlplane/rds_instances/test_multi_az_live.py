@@ -1,7 +1,5 @@
 """Tests RDS Multi-AZ: the synchronous standby, and the loss of the primary or the standby."""
 
-from __future__ import annotations
-
 import time
 
 import psycopg

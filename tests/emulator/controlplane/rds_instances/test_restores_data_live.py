@@ -1,7 +1,5 @@
 """Snapshot and point-in-time restores of RDS instances recover real data."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

@@ -1,7 +1,5 @@
 """How an RDS instance copes with servers that don't start or don't accept a parameter, on fake servers."""
 
-from __future__ import annotations
-
 import socket
 
 import pytest

@@ -1,7 +1,5 @@
 """Snapshots, restores, events and parameter groups of RDS instances, on a fake data plane."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """How an RDS instance, its standby and its replicas recover from failures, on fake servers (FACTS 4.1 to 4.5)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

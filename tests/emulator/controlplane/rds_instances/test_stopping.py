@@ -1,7 +1,5 @@
 """An RDS instance and its KMS key, on a fake data plane."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.emulator.controlplane.clusters.stopping import wake_encrypted_databases

@@ -1,7 +1,5 @@
 """Validation and defaults of the request parameters of RDS instances, on a fake data plane."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

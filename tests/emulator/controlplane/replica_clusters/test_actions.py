@@ -1,7 +1,5 @@
 """Creating and promoting an Aurora read replica: validation, responses and refusals, on a fake data plane."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

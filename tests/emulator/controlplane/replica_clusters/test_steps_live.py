@@ -1,7 +1,5 @@
 """An Aurora read replica of a real RDS instance: replication, restarts, promotion and deletion."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 

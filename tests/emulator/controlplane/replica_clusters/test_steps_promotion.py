@@ -1,7 +1,5 @@
 """An Aurora read replica follows its RDS instance until it is promoted or deleted, on fake servers (FACTS 19.1)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path

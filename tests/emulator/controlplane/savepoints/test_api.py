@@ -1,7 +1,5 @@
 """The requests that the lab API's route for savepoints refuses."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.emulator.controlplane.savepoints.chunk_store import CHUNK_BYTES, ChunkStore, DamagedChunkError

@@ -3,8 +3,6 @@
 `conventions/test_stored_types.py` and `releases/test_stored_home_live.py` test their stored form.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests of how RDS depends on security groups, subnets and KMS keys, through boto3 with fake servers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path

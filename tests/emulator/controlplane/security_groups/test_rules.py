@@ -1,7 +1,5 @@
 """Tests of which rules let users' programs into a VPC of their own, and of the explanation if none does."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

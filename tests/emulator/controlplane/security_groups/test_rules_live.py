@@ -1,7 +1,5 @@
 """Tests that security groups control access to databases. As on AWS, blocked clients time out."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import psycopg

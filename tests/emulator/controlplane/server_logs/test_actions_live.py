@@ -1,7 +1,5 @@
 """Tests that a real server's log is available through the RDS API and CloudWatch Logs."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import psycopg

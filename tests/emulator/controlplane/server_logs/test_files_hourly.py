@@ -1,7 +1,5 @@
 """Tests how a server log is split into hourly files, read in portions and converted to CSV."""
 
-from __future__ import annotations
-
 import csv
 import io
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Tests of the account's quotas and source Regions."""
 
-from __future__ import annotations
-
 import re
 
 from aurora_lab.emulator.controlplane.simple_resources.account import QUOTAS

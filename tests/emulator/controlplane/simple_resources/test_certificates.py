@@ -1,7 +1,5 @@
 """Tests of describing certificate authorities and changing the default one."""
 
-from __future__ import annotations
-
 from support.fakes.region import RdsClient, expect_error
 
 

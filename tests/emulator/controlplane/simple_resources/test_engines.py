@@ -1,7 +1,5 @@
 """Tests of the actions that describe engine versions and orderable instance options."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

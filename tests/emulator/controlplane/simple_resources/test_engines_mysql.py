@@ -1,7 +1,5 @@
 """Tests of how the API describes Aurora MySQL's versions, instance options and default groups."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

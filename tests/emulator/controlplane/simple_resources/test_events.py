@@ -1,7 +1,5 @@
 """Tests of DescribeEvents, the event categories, and the texts of events."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta

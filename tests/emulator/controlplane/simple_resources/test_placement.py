@@ -1,7 +1,5 @@
 """Tests that RDS checks security groups, subnets, zones and public access against EC2."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Iterator
 from typing import Any

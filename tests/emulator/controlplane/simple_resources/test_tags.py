@@ -1,7 +1,5 @@
 """Tests of adding, listing and removing the tags of RDS resources."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError

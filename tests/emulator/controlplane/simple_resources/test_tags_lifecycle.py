@@ -1,7 +1,5 @@
 """Tags belong to their resource: they follow it to a new name, go with it, and never pass to a namesake."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any

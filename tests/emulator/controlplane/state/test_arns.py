@@ -1,7 +1,5 @@
 """Tests of parsing ARNs, and of resolving an identifier or ARN to a resource name."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

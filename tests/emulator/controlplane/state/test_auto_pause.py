@@ -1,7 +1,5 @@
 """Tests of connection requests to paused serverless instances."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.emulator.controlplane.state.auto_pause import PausedInstances

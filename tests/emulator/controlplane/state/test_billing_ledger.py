@@ -1,7 +1,5 @@
 """The billing ledger records when instances, clusters and snapshots exist."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests the lab clock's scale."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

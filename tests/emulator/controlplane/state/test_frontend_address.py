@@ -1,7 +1,5 @@
 """Tests how the frontend chooses the router's address."""
 
-from __future__ import annotations
-
 import socket
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests the log of connections: which host name each one requested, and which instance it reached."""
 
-from __future__ import annotations
-
 from aurora_lab.emulator.controlplane.state.frontend import ConnectionLog
 
 WRITER, READER = "c.cluster-x.us-west-2.rds.amazonaws.com", "c.cluster-ro-x.us-west-2.rds.amazonaws.com"

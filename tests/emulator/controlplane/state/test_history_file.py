@@ -1,7 +1,5 @@
 """Tests that a history file gives back exactly the logs that were last saved."""
 
-from __future__ import annotations
-
 import tempfile
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests of finding KMS keys."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

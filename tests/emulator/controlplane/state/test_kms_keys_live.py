@@ -1,7 +1,5 @@
 """Clusters with a customer managed KMS key, and what happens when it is inaccessible (FACTS 11.13, 11.17)."""
 
-from __future__ import annotations
-
 import sys
 from types import SimpleNamespace
 from typing import Any, cast

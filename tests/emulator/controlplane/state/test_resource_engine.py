@@ -1,7 +1,5 @@
 """Older minor versions keep their number in the API, and run on the servers of a later one."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -4,8 +4,6 @@ The controller gives up on a step that keeps failing, and emits an event with th
 still be used or deleted.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests of rotation schedules."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

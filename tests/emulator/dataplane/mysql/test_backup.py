@@ -1,7 +1,5 @@
 """The continuous backup of MySQL's binlog, on files that no server wrote."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from time import time

@@ -1,7 +1,5 @@
 """Reading commit times from MySQL's binlog."""
 
-from __future__ import annotations
-
 import struct
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Bringing an earlier release's MySQL volume up to date, on a scripted server."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pymysql

@@ -1,7 +1,5 @@
 """The prechecks and the files of a major version upgrade of MySQL."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

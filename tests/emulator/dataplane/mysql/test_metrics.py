@@ -1,7 +1,5 @@
 """The measurements of a MySQL server, which are computed from its GTID set and its counters."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

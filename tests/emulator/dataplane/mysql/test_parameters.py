@@ -1,7 +1,5 @@
 """Applying changed parameters to a running MySQL server."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

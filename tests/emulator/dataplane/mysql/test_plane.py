@@ -1,7 +1,5 @@
 """The data plane of Aurora MySQL: readers, replica promotion, parameters, restores and backtracks."""
 
-from __future__ import annotations
-
 import errno
 import os
 import threading

@@ -1,7 +1,5 @@
 """Starting and diagnosing MySQL readers, on scripted servers."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """A binlog replay is complete or fails, and preserves the status of scheduled events."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import time

@@ -1,7 +1,5 @@
 """Which parts of a binlog a restore replays, and how a failed replay is reported, on hand-made files."""
 
-from __future__ import annotations
-
 import struct
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests which status an event gets after a replay, without a server. `test_replay.py` uses a real one."""
 
-from __future__ import annotations
-
 import pytest
 
 from aurora_lab.emulator.dataplane.mysql.scheduled_events import (

@@ -1,7 +1,5 @@
 """Starting, stopping and cloning MySQL servers, on a fake runtime."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pymysql

@@ -1,7 +1,5 @@
 """How the administrator's MySQL sessions classify errors and reuse connections."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from pathlib import Path
 from types import SimpleNamespace

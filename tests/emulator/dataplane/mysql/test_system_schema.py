@@ -1,7 +1,5 @@
 """Compares a new Aurora MySQL cluster's settings and privileges with AWS's user guide (`aws_guide.toml`)."""
 
-from __future__ import annotations
-
 import csv
 import re
 import time

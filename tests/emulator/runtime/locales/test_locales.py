@@ -1,7 +1,5 @@
 """Tests the bundled en_US locale, and that the system's locales stay available with it."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Tests the choice between downloaded MySQL binaries and those in a folder that the user configured."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import cast

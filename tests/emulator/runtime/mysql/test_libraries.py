@@ -1,7 +1,5 @@
 """The libraries that MySQL servers load, which rewrite statements to emulate Aurora's variables and tables."""
 
-from __future__ import annotations
-
 import pymysql
 import pytest
 

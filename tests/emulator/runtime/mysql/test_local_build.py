@@ -1,7 +1,5 @@
 """Tests how the plugin is compiled on a system without a checked-in build, with scripts as compilers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

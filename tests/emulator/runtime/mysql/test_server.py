@@ -1,7 +1,5 @@
 """Tests how MySQL servers are found, and how their failures are explained, with scripts in place of `mysqld`."""
 
-from __future__ import annotations
-
 import signal
 import socket
 from concurrent.futures import ThreadPoolExecutor

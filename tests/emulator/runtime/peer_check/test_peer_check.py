@@ -1,7 +1,5 @@
 """A server admits only its own user and root, whatever program it is."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import socket

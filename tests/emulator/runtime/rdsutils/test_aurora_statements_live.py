@@ -1,7 +1,5 @@
 """Statements that work on Aurora, and that community PostgreSQL refuses or loses at a failover."""
 
-from __future__ import annotations
-
 import psycopg
 import pytest
 

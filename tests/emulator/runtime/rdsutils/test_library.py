@@ -1,7 +1,5 @@
 """The compiled rdsutils library is current, is preloaded, and reduces a server's memory."""
 
-from __future__ import annotations
-
 from itertools import product
 
 import pytest

@@ -1,7 +1,5 @@
 """The superuser features that rdsutils grants to `rds_superuser`, as on Aurora, and those that it denies."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from dataclasses import replace

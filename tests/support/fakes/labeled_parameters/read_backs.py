@@ -1,7 +1,5 @@
 """For each operation, values other than the defaults, and how a Describe call shows them."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any
 

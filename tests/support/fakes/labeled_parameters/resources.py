@@ -1,7 +1,5 @@
 """The resources that the cases work on, and the functions that create them."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from support.fakes.parameter_cases import (

@@ -1,7 +1,5 @@
 """Scenarios that assert the effects of the parameters that no Describe call shows."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager

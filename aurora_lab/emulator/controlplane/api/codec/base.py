@@ -1,7 +1,5 @@
 """The `Codec` interface, and helpers that its implementations share."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 

@@ -1,7 +1,5 @@
 """Serializes errors in each AWS protocol's format, and translates the codes that differ between protocols."""
 
-from __future__ import annotations
-
 import json
 import re
 from enum import StrEnum

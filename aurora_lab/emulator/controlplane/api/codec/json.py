@@ -1,7 +1,5 @@
 """The JSON 1.0 and 1.1 protocols and their CBOR variant, and the conversion of documents by their shapes."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

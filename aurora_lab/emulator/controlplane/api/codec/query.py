@@ -1,7 +1,5 @@
 """The query protocol of RDS and CloudWatch: form fields in, XML out. Neither has flattened lists or maps."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any

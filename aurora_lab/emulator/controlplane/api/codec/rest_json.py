@@ -3,8 +3,6 @@
 These services have no raw payloads, and return everything in the body.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Converts numbers, booleans, timestamps and blobs to and from their text and JSON forms."""
 
-from __future__ import annotations
-
 import base64
 import math
 import re

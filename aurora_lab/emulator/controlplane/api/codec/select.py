@@ -1,7 +1,5 @@
 """Selects the codec for a service."""
 
-from __future__ import annotations
-
 from functools import cache
 
 from aurora_lab.emulator.controlplane.api.codec.base import Codec

@@ -1,7 +1,5 @@
 """Validates a request's parameters against the service model. The codecs format the error messages."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass

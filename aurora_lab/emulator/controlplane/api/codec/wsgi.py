@@ -1,7 +1,5 @@
 """The HTTP requests and responses that the codecs use, and their conversion from and to WSGI."""
 
-from __future__ import annotations
-
 import gzip
 import io
 import zlib

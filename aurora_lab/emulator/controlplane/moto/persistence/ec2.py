@@ -1,7 +1,5 @@
 """Stores VPCs, subnets, route tables and network ACLs. `ec2_gateways.py` has what routes lead to."""
 
-from __future__ import annotations
-
 from functools import partial
 from types import SimpleNamespace
 from typing import Any, Final

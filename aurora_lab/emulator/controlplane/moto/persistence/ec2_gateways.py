@@ -1,7 +1,5 @@
 """Stores what a VPC's routes lead to: gateways, endpoints, prefix lists, and their interfaces and addresses."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 

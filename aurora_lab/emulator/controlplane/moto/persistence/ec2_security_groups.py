@@ -1,7 +1,5 @@
 """Stores security groups. RDS evaluates their rules from these records, without loading moto."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

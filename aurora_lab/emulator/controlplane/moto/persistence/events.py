@@ -1,7 +1,5 @@
 """Stores EventBridge's buses, and their rules with their targets."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from moto.events import models

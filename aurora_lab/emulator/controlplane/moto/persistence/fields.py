@@ -1,7 +1,5 @@
 """Converts between the fields of stored records and the values in moto's objects."""
 
-from __future__ import annotations
-
 import copy
 import json
 from collections.abc import Iterable, Mapping

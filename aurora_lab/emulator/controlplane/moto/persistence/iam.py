@@ -1,7 +1,5 @@
 """Stores IAM's policies, roles, instance profiles, users and groups. They belong to the lab's first Region."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from moto.iam import models

@@ -1,7 +1,5 @@
 """The kinds of records that show whether a service has been used, without loading moto."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from aurora_lab.emulator.controlplane.store import Document, Kind

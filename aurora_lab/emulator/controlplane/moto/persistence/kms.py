@@ -1,7 +1,5 @@
 """Stores KMS keys with their material, aliases, grants and tags."""
 
-from __future__ import annotations
-
 import copy
 import functools
 from base64 import b64decode, b64encode

@@ -1,7 +1,5 @@
 """Stores the resources of CloudWatch Logs. The log events of one request are one record."""
 
-from __future__ import annotations
-
 import time
 import uuid
 from typing import Any, Final

@@ -4,8 +4,6 @@ They refer to each other in cycles, and the lab reads none of their records. A p
 test opens a stored one with each version of moto that is accepted.
 """
 
-from __future__ import annotations
-
 import pickle
 from base64 import b64decode, b64encode
 from collections.abc import Sequence

@@ -11,8 +11,6 @@ only these are compared with their records:
 The same resources are saved in an undo log before the request, and rolled back if moto refuses it or the commit fails.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence

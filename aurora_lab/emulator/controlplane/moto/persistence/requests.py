@@ -1,7 +1,5 @@
 """Reads from a request whether it may change something, and which resources it may refer to."""
 
-from __future__ import annotations
-
 import io
 import json
 from collections.abc import Iterator

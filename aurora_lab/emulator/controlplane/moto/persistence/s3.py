@@ -5,8 +5,6 @@ the record is committed, and removed after the record is. So a crash can leave o
 next start removes.
 """
 
-from __future__ import annotations
-
 import functools
 import json
 import os

@@ -1,7 +1,5 @@
 """Converts the versions of S3 objects to records, and keeps their content in files instead of memory."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from functools import partial

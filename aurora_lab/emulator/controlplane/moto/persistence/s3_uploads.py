@@ -1,7 +1,5 @@
 """Keeps the parts of multipart uploads in files, and joins them without holding the object in memory."""
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Iterable
 from pathlib import Path

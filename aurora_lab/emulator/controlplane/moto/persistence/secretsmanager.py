@@ -1,7 +1,5 @@
 """Stores users' secrets with their versions and replicas. Managed secrets derive from their clusters."""
 
-from __future__ import annotations
-
 import json
 from base64 import b64decode, b64encode
 from typing import Any, Final

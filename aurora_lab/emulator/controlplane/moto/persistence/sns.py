@@ -1,7 +1,5 @@
 """Stores SNS topics and their subscriptions."""
 
-from __future__ import annotations
-
 import json
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Stores SQS queues and their messages."""
 
-from __future__ import annotations
-
 import time
 from typing import Any, Final
 

@@ -4,8 +4,6 @@ Objects are restored in place. So references between them stay valid, and what h
 logs of a database, comes back too.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Collection
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Tells the user about stored records that can't be restored, and keeps them in the state file."""
 
-from __future__ import annotations
-
 import logging
 import traceback
 import uuid

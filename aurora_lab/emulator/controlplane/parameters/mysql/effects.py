@@ -1,7 +1,5 @@
 """Validates the values in Aurora MySQL's parameter groups, and converts them to server options."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination

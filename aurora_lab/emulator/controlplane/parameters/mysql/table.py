@@ -1,7 +1,5 @@
 """Loads the parameters of Aurora MySQL from `parameters.toml`."""
 
-from __future__ import annotations
-
 import tomllib
 from collections.abc import Mapping
 from dataclasses import replace

@@ -3,8 +3,6 @@
 They use the installed botocore, so a release that changes a protocol fails here.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """What the codecs make of requests that no SDK would send."""
 
-from __future__ import annotations
-
 import gzip
 import io
 import json

@@ -1,7 +1,5 @@
 """Tests that the API models' Java regular expressions match correctly and quickly in Python."""
 
-from __future__ import annotations
-
 import random
 import re
 import time

@@ -1,7 +1,5 @@
 """Settings that differ from their defaults are read back as they were set, after a restart."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests that networks survive a restart."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

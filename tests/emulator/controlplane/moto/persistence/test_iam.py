@@ -1,7 +1,5 @@
 """Tests that roles, policies, users and groups survive a restart."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests that what the supporting services have answered survives `kill -9` of a real region."""
 
-from __future__ import annotations
-
 import pytest
 
 from support.live.region import start_local_region

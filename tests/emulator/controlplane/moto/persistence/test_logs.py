@@ -1,7 +1,5 @@
 """Tests that log groups survive a restart."""
 
-from __future__ import annotations
-
 import time
 from typing import Any
 

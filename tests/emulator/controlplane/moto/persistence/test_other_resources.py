@@ -1,7 +1,5 @@
 """Tests that the resources without a record type of their own survive a restart."""
 
-from __future__ import annotations
-
 import json
 import lzma
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Seeded properties of every supporting service: a restart changes no read, and neither does a refused call."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests of which resources are compared after a request, and of failures to store or restore one."""
 
-from __future__ import annotations
-
 import io
 import sqlite3
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Tests that buckets and objects survive a restart."""
 
-from __future__ import annotations
-
 import errno
 import json
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Tests that queued messages survive a restart."""
 
-from __future__ import annotations
-
 import json
 import time
 

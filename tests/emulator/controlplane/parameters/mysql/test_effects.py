@@ -1,7 +1,5 @@
 """Tests of Aurora MySQL's parameter groups, and of the server settings that result from them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

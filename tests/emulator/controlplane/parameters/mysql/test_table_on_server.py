@@ -1,7 +1,5 @@
 """A real MySQL server accepts the boundary values of every modifiable parameter in the parameter table."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 
