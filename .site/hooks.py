@@ -9,14 +9,14 @@ from mkdocs.config.defaults import MkDocsConfig
 from mkdocs.structure.files import File, Files
 from mkdocs.structure.pages import Page
 
-from aurora_lab.cli.authoring.animation import RECORDING_FILE
-from aurora_lab.cli.authoring.site.facts import insert_fact_table
-from aurora_lab.cli.authoring.site.lessons import FACTS_PAGE, build_lesson_files, link_exercises
-from aurora_lab.cli.authoring.site.links import find_link_problems
-from aurora_lab.cli.authoring.site.markdown import to_python_markdown
-from aurora_lab.cli.authoring.site.navigation import build_navigation, search_boost
+from aurora_lab.authoring.animation import RECORDING_FILE
 from aurora_lab.course.facts import load_facts
 from aurora_lab.course.views.failover_player import PLAYER_CSS_FILE, render_player
+from aurora_lab.manual.site.facts import insert_fact_table
+from aurora_lab.manual.site.lessons import FACTS_PAGE, build_lesson_files, link_exercises
+from aurora_lab.manual.site.links import find_link_problems
+from aurora_lab.manual.site.markdown import to_python_markdown
+from aurora_lab.manual.site.navigation import build_navigation, search_boost
 
 LESSONS = Path(__file__).resolve().parents[1] / "lessons"
 CHANGELOG = LESSONS.with_name("CHANGELOG.md")

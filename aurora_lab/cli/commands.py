@@ -133,11 +133,11 @@ COMMANDS_BY_AUDIENCE = {
             "aurora_lab.cli.teaching.build", "Build the lessons' notebooks from their sources."
         ),
         "bench": Subcommand(
-            "aurora_lab.cli.bench.command",
+            "aurora_lab.cli.contributing.bench",
             "Benchmark the lab on this machine, most figures against a baseline.",
         ),
         "torture": Subcommand(
-            "aurora_lab.cli.torture.command",
+            "aurora_lab.cli.contributing.torture",
             "Inject faults under load, and verify that no acknowledged write is lost.",
         ),
     },

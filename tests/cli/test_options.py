@@ -9,8 +9,8 @@ from unittest.mock import MagicMock, Mock
 import click
 import pytest
 
+from aurora_lab.authoring import build as authoring_build
 from aurora_lab.cli import context, drill
-from aurora_lab.cli.authoring import build as authoring_build
 from aurora_lab.cli.learning import checkpoint, points_cards, single_exercise
 from aurora_lab.cli.learning import open as open_module
 from aurora_lab.cli.main import main

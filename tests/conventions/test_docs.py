@@ -6,13 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.cli.authoring.site.facts import TABLE_MARKER, insert_fact_table
-from aurora_lab.cli.authoring.site.lessons import EXERCISE_LINK
 from aurora_lab.cli.commands import COMMANDS
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats.lesson_source import read_source
 from aurora_lab.course.places import read_catalog
 from aurora_lab.course.workspace import Workspace
+from aurora_lab.manual.site.facts import TABLE_MARKER, insert_fact_table
+from aurora_lab.manual.site.lessons import EXERCISE_LINK
 from support import ROOT
 
 READMES = [ROOT / "README.md", *ROOT.glob("[!.]*/README.md"), *ROOT.glob("docker/*/README.md")]

@@ -5,7 +5,7 @@ from itertools import pairwise, takewhile
 
 import pytest
 
-from aurora_lab.cli.authoring.outline import (
+from aurora_lab.authoring.outline import (
     COMMANDS_HEADING,
     SUMMARY_HEADING,
     read_section,

@@ -5,14 +5,15 @@ It reads the tests' source, because most runs leave the slow tests out. The solu
 
 import ast
 import inspect
+from annotationlib import Format
 from contextlib import suppress
 from functools import cache
 
 import pytest
 
-from aurora_lab.cli.authoring.reference.members import find_members
 from aurora_lab.course.lab import Lab
 from aurora_lab.course.scenarios.cluster import LabCluster
+from aurora_lab.manual.reference.members import find_members
 from aurora_lab.testing import fixtures
 from support import ROOT, TESTS_FOLDER
 
@@ -73,7 +74,11 @@ def test_every_optional_parameter_is_passed(cls):
         method = getattr(cls, member.name, None)
         if not inspect.isfunction(method):
             continue
-        parameters = [item for name, item in inspect.signature(method).parameters.items() if name != "self"]
+        parameters = [
+            item
+            for name, item in inspect.signature(method, annotation_format=Format.STRING).parameters.items()
+            if name != "self"
+        ]
         untested += [
             f"{member.name}({parameter.name}=)"
             for position, parameter in enumerate(parameters)

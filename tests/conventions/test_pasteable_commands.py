@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from aurora_lab.cli.authoring.outline import COMMANDS_HEADING
+from aurora_lab.authoring.outline import COMMANDS_HEADING
 from aurora_lab.console.code import render_code
 from aurora_lab.console.steps import Call, LoginSecret, Password, Poll
 from aurora_lab.course.places import find_places

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.cli.authoring.build import find_failed_checks
+from aurora_lab.authoring.build import find_failed_checks
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.places import find_places

@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 
-from aurora_lab.cli.authoring import build
+from aurora_lab.authoring import build
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.cell_roles import place_cells
 from aurora_lab.course.formats.edition_archive import add_to_archive, archive_path

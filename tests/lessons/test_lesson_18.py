@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.cli.authoring.build import build_notebook, execute_notebook, find_failed_checks
+from aurora_lab.authoring.build import build_notebook, execute_notebook, find_failed_checks
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.answers import read_stored_output

@@ -6,7 +6,7 @@ import re
 import jmespath
 import pytest
 
-from aurora_lab.cli.authoring.outline import COMMANDS_HEADING
+from aurora_lab.authoring.outline import COMMANDS_HEADING
 from aurora_lab.course.places import find_places
 from aurora_lab.course.real_aws.session import open_lab_session
 from aurora_lab.emulator.client.environment import program_folders

@@ -8,7 +8,7 @@ from contextlib import suppress
 import psutil
 import pytest
 
-from aurora_lab.cli.authoring.generated_blocks import update_generated_blocks
+from aurora_lab.authoring.generated_blocks import update_generated_blocks
 from aurora_lab.common.home import Home
 from aurora_lab.common.ports import find_free_port
 from aurora_lab.course.places import find_places

@@ -7,8 +7,6 @@ variables, fields of files and JSON responses, exercise ids, and the implemented
 It has only what the manual shows.
 """
 
-from __future__ import annotations
-
 import ast
 import dataclasses
 import enum
@@ -18,6 +16,7 @@ import json
 import re
 import sys
 import textwrap
+from annotationlib import Format
 from importlib import metadata
 from pathlib import Path
 from typing import Any
@@ -101,9 +100,13 @@ def describe_lab() -> dict[str, Any]:
         if name.startswith("_"):
             continue
         if isinstance(item, property):
-            properties[name] = str(inspect.signature(item.fget).return_annotation)
+            properties[name] = str(
+                inspect.signature(item.fget, annotation_format=Format.STRING).return_annotation
+            )
         elif inspect.isfunction(item):
-            methods[name] = re.sub(r"^\(self(, )?", "(", str(inspect.signature(item)))
+            methods[name] = re.sub(
+                r"^\(self(, )?", "(", str(inspect.signature(item, annotation_format=Format.STRING))
+            )
     magics = re.findall(r'magic_name="(\w+)"', inspect.getsource(module))
     return {"methods": methods, "properties": properties, "cell_magics": sorted(magics)}
 

@@ -6,7 +6,7 @@ import zipfile
 
 import pytest
 
-from aurora_lab.cli.authoring.handout import write_handout
+from aurora_lab.authoring.handout import write_handout
 from aurora_lab.course.places import CoursePaths
 from support import ROOT
 from support.commands import run_command

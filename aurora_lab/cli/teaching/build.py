@@ -26,13 +26,13 @@ def build_command(lessons: tuple[str, ...], check: bool, keep_outputs: bool, fil
     LESSON is a number (default: all lessons). The solved notebook is executed in a temporary region. The workshop
     agendas and the README's links are updated, too.
     """
-    from aurora_lab.cli.authoring.build import build_lesson_files
-    from aurora_lab.cli.authoring.generated_blocks import update_generated_blocks
+    from aurora_lab.authoring.build import build_lesson_files
+    from aurora_lab.authoring.generated_blocks import update_generated_blocks
     from aurora_lab.course.formats.lesson_source import SourceError
 
     paths = find_places()
     if film:
-        from aurora_lab.cli.authoring import animation as readme_animation
+        from aurora_lab.authoring import animation as readme_animation
 
         for target in readme_animation.write_animation(paths):
             click.echo(f"Wrote {target}.")
@@ -56,7 +56,7 @@ def build_command(lessons: tuple[str, ...], check: bool, keep_outputs: bool, fil
 @click.argument("lesson")
 def notes_command(lesson: str) -> None:
     """Print the instructor's notes of LESSON (a number) as Markdown: tasks, minutes, answers, known mistakes."""
-    from aurora_lab.cli.authoring.notes import format_instructor_notes
+    from aurora_lab.authoring.notes import format_instructor_notes
     from aurora_lab.course.exercises import load_lesson
     from aurora_lab.course.formats.lesson_source import SourceError, read_source
 
@@ -86,7 +86,7 @@ def kit_command(folder: Path, lessons: tuple[str, ...], start: datetime | None) 
     PATH is half-day, day or four-weeks, and stands for its lessons. The first two add an agenda and slides for the
     welcome and the closing. LESSON is a number, and 19 takes the place of 05 on the agenda. The default is all lessons.
     """
-    from aurora_lab.cli.authoring.kit import write_kit
+    from aurora_lab.authoring.kit import write_kit
     from aurora_lab.course.formats.lesson_source import SourceError
 
     paths = find_places()
@@ -137,7 +137,7 @@ def kit_command(folder: Path, lessons: tuple[str, ...], start: datetime | None) 
 )
 def handout_command(folder: Path, roster_file: Path | None, seed: str, like: Path | None) -> None:
     """Write a copy of the course for a graded class to a new FOLDER, without solutions, notes or wrong answers."""
-    from aurora_lab.cli.authoring.handout import write_handout, write_personal_handouts
+    from aurora_lab.authoring.handout import write_handout, write_personal_handouts
     from aurora_lab.grader.submissions.roster import RosterError, read_roster
     from aurora_lab.grader.submissions.uploads import (
         describe_upload,

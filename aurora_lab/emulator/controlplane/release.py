@@ -22,8 +22,7 @@ EXCLUDED_FOLDERS = frozenset({"__pycache__", "_course"})
 """Folders without source: Python's compiled files, and the lessons, which only an installed package has."""
 CLONE_ONLY_PATHS = frozenset(
     {
-        "cli/authoring/reference",
-        "cli/authoring/site",
+        "manual",
         "emulator/runtime/rdsutils/build.py",
         "emulator/runtime/rebuild.py",
     }
@@ -60,6 +59,7 @@ def _source_digest(*folders: str) -> str:
             subfolders[:] = sorted(set(subfolders) - EXCLUDED_FOLDERS)
             relative = os.path.relpath(parent, PACKAGE_DIR)
             if relative in CLONE_ONLY_PATHS:
+                subfolders.clear()
                 continue
             for name in sorted(files):
                 # Names that start with a dot are editors' temporary files.

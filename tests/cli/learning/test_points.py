@@ -19,7 +19,7 @@ import pytest
 from click.testing import CliRunner
 from playwright.sync_api import expect
 
-from aurora_lab.cli.authoring.handout import write_handout
+from aurora_lab.authoring.handout import write_handout
 from aurora_lab.cli.learning import points_cards
 from aurora_lab.cli.learning.points_cards import _reword_shell_error
 from aurora_lab.cli.main import main

@@ -5,12 +5,12 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.cli.authoring import agenda
+from aurora_lab.authoring import agenda
 from aurora_lab.course.formats.lesson_source import SourceError
 from aurora_lab.course.learning_paths import LEARNING_PATHS
 from aurora_lab.course.places import CourseError, find_places
 
-AUTHORING = "aurora_lab.cli.authoring"
+AUTHORING = "aurora_lab.authoring"
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ pytestmark = pytest.mark.extended
 
 @pytest.mark.parametrize(
     "module",
-    ["course.formats.notebooks", "course.formats.lesson_source", "cli.authoring.build", "grader.notebook"],
+    ["course.formats.notebooks", "course.formats.lesson_source", "authoring.build", "grader.notebook"],
 )
 def test_notebook_modules_skip_rfc3987_parser_but_leave_it_importable(module: str, tmp_path: Path) -> None:
     """A checkout doesn't install the parser, so a fake that prints on import stands in for it."""

@@ -6,7 +6,7 @@ from typing import get_args
 
 import pytest
 
-from aurora_lab.cli.authoring.animation import RECORDING_FILE
+from aurora_lab.authoring.animation import RECORDING_FILE
 from aurora_lab.course.places import find_places
 from aurora_lab.course.views.cluster_map import render_map
 from aurora_lab.course.views.failover_player import player_state, render_player

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from playwright.sync_api import Page, sync_playwright
 
-from aurora_lab.cli.authoring.animation import RECORDING_FILE
+from aurora_lab.authoring.animation import RECORDING_FILE
 from aurora_lab.course.places import find_places
 from aurora_lab.course.views import live_map
 from aurora_lab.course.views.failover_player import PLAYER_CSS_FILE, player_state

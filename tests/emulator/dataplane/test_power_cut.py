@@ -8,12 +8,12 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from aurora_lab.cli.torture.power_failure import simulate_power_failure
 from aurora_lab.emulator.dataplane import power_cut, wal_archiver
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES, NoReadQuorumError
 from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
 from aurora_lab.emulator.dataplane.wal_archiver import WalArchiver
 from aurora_lab.emulator.dataplane.wal_files import complete_segments
+from aurora_lab.harness.torture.power_failure import simulate_power_failure
 from support.live.cluster import DATABASE, MASTER, DataPlaneCluster, wait_until
 from support.live.cluster_actions import wait_for_storage_nodes
 

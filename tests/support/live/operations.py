@@ -1,6 +1,6 @@
 """What each operation does to each kind of database.
 
-`tests/cli/torture/test_operations_live.py` runs every cell while a client writes.
+`tests/harness/torture/test_operations_live.py` runs every cell while a client writes.
 """
 
 from collections.abc import Mapping

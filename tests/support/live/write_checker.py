@@ -5,7 +5,7 @@ from contextlib import closing, contextmanager
 
 import psycopg
 
-from aurora_lab.cli.torture.history import History
+from aurora_lab.harness.torture.history import History
 from aurora_lab.testing.write_probe import ProbeSession, WriteProbe
 from support.live.region import LocalRegion, eventually
 

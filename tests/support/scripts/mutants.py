@@ -13,13 +13,13 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.cli.torture.target import CLOCK_SCALE, TortureTarget
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane import daemon
 from aurora_lab.emulator.dataplane import replica_promotion, wal_archive, wal_replay
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.emulator.dataplane.rds_backup import RdsWalArchiver
 from aurora_lab.emulator.dataplane.storage_nodes import StorageNodes
+from aurora_lab.harness.torture.target import CLOCK_SCALE, TortureTarget
 
 
 def quorum_of_one() -> None:

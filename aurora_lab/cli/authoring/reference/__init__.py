@@ -1,4 +1,0 @@
-"""Generates the pages in `docs/reference/` from the code: `python -m aurora_lab.cli.authoring.reference`.
-
-Each page has a module with a function `render()`. `pages.py` lists them.
-"""

@@ -1,1 +1,0 @@
-"""Tests of `aurora_lab.cli.authoring.site`."""
