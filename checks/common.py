@@ -101,6 +101,23 @@ def require_cluster(region: RegionView, name: str, explanation: str = "") -> Doc
     )
 
 
+def require_existing[T](value: T | None, what: str) -> T:
+    """Return what a method of `region` returned. Raise Mistake `missing` if that is None."""
+    if value is None:
+        raise Mistake(
+            "missing",
+            f"There is no {what}.",
+            f"The {what}.",
+            "If you have deleted or renamed it, run the cells that created it again.",
+        )
+    return value
+
+
+def require_logs(region: RegionView, instance: str, count: int = 2) -> list[str]:
+    """Return the tails of an instance's newest server logs. Raise Mistake if there is no such instance."""
+    return require_existing(region.logs(instance, count), f"instance `{instance}`")
+
+
 def require_available(cluster: Document) -> Document:
     """Return the cluster unchanged. Raise Mistake `not-available` unless its status is "available"."""
     if cluster["Status"] != "available":
@@ -520,7 +537,7 @@ def _find_rejected_order(region: RegionView, cluster: str, writer: str) -> str |
     """Return the number of an order that the new writer has rejected as a duplicate, or None."""
     starts = [event["Date"] for event in region.events(cluster) if "AZ failover" in event["Message"]]
     since = f"{max(starts).astimezone(UTC):%Y-%m-%d %H:%M:%S}" if starts else ""
-    log = "\n".join(region.logs(writer, 2))
+    log = "\n".join(require_logs(region, writer))
     return next((number for at, number in DUPLICATE_ORDER.findall(log) if at >= since), None)
 
 

@@ -10,6 +10,7 @@ import re
 import urllib.error
 import urllib.parse
 import urllib.request
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import cached_property
@@ -18,7 +19,7 @@ from typing import Any
 
 import botocore.session
 import psycopg
-from botocore.exceptions import BotoCoreError, ClientError
+from botocore.exceptions import BotoCoreError, ClientError, ParamValidationError
 
 from aurora_lab.common.home import TOKEN_HEADER, Home, RegionInfo
 from aurora_lab.common.json_text import parse_json_object
@@ -41,12 +42,7 @@ LAZY_SERVICE_TIMEOUT_SECONDS = 60.0
 DNS_TTL_SECONDS = 5.0
 """The TTL in AWS's zones (FACTS 3.16). The lab clock makes it shorter."""
 _NO_PROXY_OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-_NOT_FOUND_CODES = (
-    "DBClusterNotFound",
-    "DBInstanceNotFound",
-    "DBClusterEndpointNotFound",
-    "GlobalClusterNotFound",
-)
+_INVALID_NAME_CODES = ("InvalidParameterValue", "ValidationError", "ValidationException")
 ER_ACCESS_DENIED_ERROR = 1045
 """MySQL's error number for a wrong password."""
 EVENT_RETENTION_MINUTES = 20160
@@ -54,11 +50,11 @@ EVENT_RETENTION_MINUTES = 20160
 
 
 class RegionGoneError(Exception):
-    """The region doesn't respond. The message says what to do."""
+    """The region doesn't respond. Unless the check catches this, the answer is not graded."""
 
 
 class SqlError(Exception):
-    """The database refused a check's query."""
+    """The database refused a check's query. Unless the check catches this, the answer fails."""
 
     def __init__(self, sqlstate: str, message: str) -> None:
         super().__init__(message)
@@ -68,7 +64,7 @@ class SqlError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Login:
-    """The login of a learner's client."""
+    """The login of a learner's client, for `region.query`."""
 
     user: str
     password: str
@@ -80,18 +76,24 @@ class Connection:
     """A client's connection, as recorded in the router's connection log."""
 
     at: datetime
+    """When it was opened."""
     instance: str
     """The instance that the host name resolved to at that time."""
 
 
 class RegionView:
-    """Reads the region of one home. Methods raise RegionGoneError if the region does not answer."""
+    """A read-only view of the region. Resources are dictionaries, as boto3 returns them.
+
+    A missing resource is None, as in `cluster("typo")` or `parameters("typo")`. Methods that search, such as
+    `instances`, `endpoints` and `events`, return what matches, which may be nothing. A query that can't run raises
+    `SqlError`, also if its instance is missing. `RegionGoneError` means that the region itself doesn't answer.
+    """
 
     def __init__(self, info: RegionInfo, ca_file: Path) -> None:
         self.info = info
         self._ca_file = ca_file
+        # The lesson that is being checked, if the region records which resources are that lesson's.
         self.lesson = ""
-        """The lesson that is being checked, if the region records which resources are that lesson's."""
 
     @classmethod
     def from_home(cls, home: Home) -> RegionView:
@@ -198,36 +200,40 @@ class RegionView:
             Duration=EVENT_RETENTION_MINUTES,
         )
 
-    def logs(self, instance: str, count: int) -> list[str]:
-        """Return the tails of an instance's `count` newest server log files, newest first."""
-        try:
-            files = self._describe_all("describe_db_log_files", DBInstanceIdentifier=instance)
-        except self._rds.exceptions.DBInstanceNotFoundFault:  # Also while it is being created.
-            return []
+    def logs(self, instance: str, count: int) -> list[str] | None:
+        """Return the tails of an instance's `count` newest server log files, newest first, or None."""
+        if self.instance(instance) is None:
+            return None
+        files = self._describe_all("describe_db_log_files", DBInstanceIdentifier=instance)
         files.sort(key=lambda file: -file["LastWritten"])
         download = functools.partial(self._rds.download_db_log_file_portion, DBInstanceIdentifier=instance)
-        return [download(LogFileName=file["LogFileName"])["LogFileData"] for file in files[:count]]
+        portions = [
+            _request(functools.partial(download, LogFileName=file["LogFileName"])) for file in files[:count]
+        ]
+        return [portion["LogFileData"] for portion in portions if portion]
 
     def snapshots(self) -> dict[str, Document]:
         """Return the manual cluster snapshots by identifier, including those of deleted clusters."""
         snapshots = self._describe_all("describe_db_cluster_snapshots", SnapshotType="manual")
         return {item["DBClusterSnapshotIdentifier"]: item for item in snapshots}
 
-    def backtracks(self, cluster: str) -> list[Document]:
-        """Return the backtracks of an Aurora MySQL cluster, newest first."""
-        return self._describe_all("describe_db_cluster_backtracks", DBClusterIdentifier=cluster)
+    def backtracks(self, cluster: str) -> list[Document] | None:
+        """Return the backtracks of an Aurora MySQL cluster, newest first, or None."""
+        return _find_all(self._rds, "describe_db_cluster_backtracks", DBClusterIdentifier=cluster)
 
-    def parameters(self, group: str) -> dict[str, str]:
-        """Return the values that were set in a DB cluster parameter group."""
-        parameters = self._describe_all(
-            "describe_db_cluster_parameters", DBClusterParameterGroupName=group, Source="user"
+    def parameters(self, group: str) -> dict[str, str] | None:
+        """Return the values that were set in a DB cluster parameter group, or None if there is no such group."""
+        parameters = _find_all(
+            self._rds, "describe_db_cluster_parameters", DBClusterParameterGroupName=group, Source="user"
         )
+        if parameters is None:
+            return None
         return {item["ParameterName"]: item.get("ParameterValue", "") for item in parameters}
 
-    def branches(self, cluster: str) -> dict[str, Document]:
-        """Return the cluster's branches from DescribeBranches, by name."""
-        branches = self._describe_all("describe_branches", DBClusterIdentifier=cluster)
-        return {item["BranchName"]: item for item in branches}
+    def branches(self, cluster: str) -> dict[str, Document] | None:
+        """Return the cluster's branches from DescribeBranches, by name, or None."""
+        branches = _find_all(self._rds, "describe_branches", DBClusterIdentifier=cluster)
+        return None if branches is None else {item["BranchName"]: item for item in branches}
 
     def blue_green_deployments(self) -> list[Document]:
         """Return all deployments from DescribeBlueGreenDeployments."""
@@ -240,29 +246,28 @@ class RegionView:
 
     def security_groups(self, name: str) -> list[Document]:
         """Return the security groups with this name from DescribeSecurityGroups. Each VPC can have one."""
-        ec2 = self._create_client("ec2", LAZY_SERVICE_TIMEOUT_SECONDS)
-        filters = [{"Name": "group-name", "Values": [name]}]
-        return _paginate(ec2, "describe_security_groups", Filters=filters)
+        return self._find_security_groups("group-name", [name])
 
     def security_groups_by_id(self, ids: list[str]) -> list[Document]:
-        """Return the security groups with these IDs from DescribeSecurityGroups."""
+        """Return those of these security groups that exist, from DescribeSecurityGroups."""
+        return self._find_security_groups("group-id", ids) if ids else []
+
+    def _find_security_groups(self, field: str, values: list[str]) -> list[Document]:
         ec2 = self._create_client("ec2", LAZY_SERVICE_TIMEOUT_SECONDS)
-        return _paginate(ec2, "describe_security_groups", GroupIds=ids) if ids else []
+        return _paginate(ec2, "describe_security_groups", Filters=[{"Name": field, "Values": values}])
 
     def alarm(self, name: str) -> Document | None:
         """Return the metric alarm from CloudWatch's DescribeAlarms, or None."""
         return _first(_paginate(self._cloudwatch, "describe_alarms", AlarmNames=[name]))
 
     def event_subscriptions(self) -> list[Document]:
+        """Return all subscriptions from DescribeEventSubscriptions."""
         return self._describe_all("describe_event_subscriptions")
 
     def key_state(self, key: str) -> str | None:
         """Return the state of a KMS key, such as `Enabled` or `Disabled`, or None for an unknown key."""
-        try:
-            response = self._create_client("kms", LAZY_SERVICE_TIMEOUT_SECONDS).describe_key(KeyId=key)
-        except ClientError:
-            return None
-        return str(response["KeyMetadata"]["KeyState"])
+        kms = self._create_client("kms", LAZY_SERVICE_TIMEOUT_SECONDS)
+        return _request(lambda: str(kms.describe_key(KeyId=key)["KeyMetadata"]["KeyState"]))
 
     def scalable_target(self, cluster: str) -> Document | None:
         """Return the scalable target for the cluster's readers from DescribeScalableTargets, or None."""
@@ -284,9 +289,10 @@ class RegionView:
 
     def dsql_clusters(self) -> dict[str, Document]:
         """Return the GetCluster response of each DSQL cluster, by identifier."""
-        summaries = _paginate(self._dsql, "list_clusters")
         return {
-            item["identifier"]: self._dsql.get_cluster(identifier=item["identifier"]) for item in summaries
+            item["identifier"]: cluster
+            for item in _paginate(self._dsql, "list_clusters")
+            if (cluster := _request(functools.partial(self._dsql.get_cluster, identifier=item["identifier"])))
         }
 
     def _describe_scaling(self, action: str, **parameters: Any) -> list[Document]:
@@ -339,11 +345,13 @@ class RegionView:
         """Return a login for `query` with a new IAM auth token. The defaults are those of express configuration."""
         return Login(user, self._rds.generate_db_auth_token(host, self._endpoint_port(host), user), database)
 
-    def can_log_in_to_mysql(self, host: str, login: Login) -> bool:
-        """Return whether an Aurora MySQL endpoint accepts the login. Raise SqlError for any other failure."""
+    def can_log_in_to_mysql(self, host: str, login: Login) -> bool | None:
+        """Return whether an Aurora MySQL endpoint accepts the login, or None. Raise SqlError for any other failure."""
         import pymysql
 
-        address, port = self._call_lab_api("names")["doors"][host]
+        if (listener := self._call_lab_api("names")["doors"].get(host)) is None:
+            return None
+        address, port = listener
         try:
             pymysql.connect(
                 host=address,
@@ -390,16 +398,20 @@ class RegionView:
         """Return the region's full status, as `aurora-lab status --json` prints it."""
         return self._call_lab_api("status")
 
-    def dsql_transactions(self, identifier: str) -> list[Document]:
-        """Return a DSQL cluster's most recent transactions, oldest first. Single reads are omitted.
+    def dsql_transactions(self, identifier: str) -> list[Document] | None:
+        """Return a DSQL cluster's most recent transactions, oldest first, or None. Single reads are omitted.
 
         Each has "began" and "ended" (ISO 8601), "outcome" ("committed", "rolled back", "OC000" or "OC001"), "rows"
         (the number changed), "locked" (whether it used FOR UPDATE) and "block" (whether it used BEGIN … COMMIT).
         """
+        if identifier not in self.dsql_clusters():
+            return None
         return list(self._call_lab_api("dsql", cluster=identifier)["transactions"])
 
-    def has_master_password(self, cluster: str, password: str) -> bool:
-        """Return whether this is the cluster's master password. Unlike a login, it works without an instance."""
+    def has_master_password(self, cluster: str, password: str) -> bool | None:
+        """Return whether this is the cluster's master password, or None. Unlike a login, it needs no instance."""
+        if self.cluster(cluster) is None:
+            return None
         return bool(
             self._call_lab_api("master-password", {"cluster": cluster, "password": password})["matches"]
         )
@@ -433,7 +445,7 @@ class RegionView:
         return list(map(datetime.fromisoformat, self._call_lab_api("cloudwatch-requests")["times"]))
 
     def dns_ttl(self) -> float:
-        """Return the TTL of DNS answers in real seconds (FACTS 3.16)."""
+        """Return the TTL of DNS answers in real seconds."""
         return DNS_TTL_SECONDS / float(self._call_lab_api("clock")["scale"])
 
     def metered_usage(self, cluster: str) -> MeteredUsage | None:
@@ -454,12 +466,14 @@ class RegionView:
         except RegionError as error:
             raise RegionGoneError(str(error)) from error
 
-    def capacity(self, cluster: str) -> list[Document]:
-        """Return the capacity history of each current or former serverless instance of a cluster.
+    def capacity(self, cluster: str) -> list[Document] | None:
+        """Return the capacity history of each current or former serverless instance of a cluster, or None.
 
         Each item has "instance" and "points". A point has its time (seconds since the epoch), "acus" and the lab
         clock's "scale", and applies until the next point.
         """
+        if self.cluster(cluster) is None:
+            return None
         return list(self._call_lab_api("capacity", cluster=cluster)["instances"])
 
     def _call_lab_api(self, path: str, body: Document | None = None, **query: str) -> Document:
@@ -491,12 +505,24 @@ def botocore_session() -> Any:
 
 def _paginate(client: Any, action: str, **parameters: Any) -> list[Document]:
     """Return the items of all pages, or none if the resource that the parameters name doesn't exist."""
+    return _find_all(client, action, **parameters) or []
+
+
+def _find_all(client: Any, action: str, **parameters: Any) -> list[Document] | None:
+    return _request(lambda: list(client.get_paginator(action).paginate(**parameters).result_key_iters()[0]))
+
+
+def _request[T](send: Callable[[], T]) -> T | None:
+    """Return the response, or None if the resource doesn't exist or can't have that name."""
     try:
-        return list(client.get_paginator(action).paginate(**parameters).result_key_iters()[0])
+        return send()
+    except ParamValidationError:
+        return None
     except ClientError as error:
-        if error.response["Error"]["Code"].startswith(_NOT_FOUND_CODES):
-            return []
-        raise RegionGoneError(f"The region refused {action}: {error}.") from error
+        code = error.response["Error"]["Code"]
+        if "NotFound" in code or code in _INVALID_NAME_CODES:
+            return None
+        raise RegionGoneError(f"The region refused {error.operation_name}: {error}.") from error
     except BotoCoreError as error:
         raise RegionGoneError(
             "The region does not answer. Start it again with `aurora-lab start` in a terminal; "

@@ -3,7 +3,7 @@
 from aurora_lab.course.exercises import Mistake
 from aurora_lab.course.region_view import Document, Login, RegionView
 
-from ..common import require_cluster
+from ..common import require_cluster, require_existing
 
 GIVEN_NAMES = ["instance first-[1-9]"]
 ASKED_NAMES = ["cluster first"]
@@ -54,7 +54,7 @@ def require_instance(region: RegionView) -> Document:
 
 def require_password(region: RegionView) -> None:
     """Raise Mistake unless the cluster's master password is the one that the notebook logs in with."""
-    if not region.has_master_password(CLUSTER, LOGIN.password):
+    if not require_existing(region.has_master_password(CLUSTER, LOGIN.password), f"cluster `{CLUSTER}`"):
         raise Mistake(
             "other-password",
             f"The master password of `{CLUSTER}` isn't the one from the first cell.",

@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import require_cluster
+from ..common import require_cluster, require_existing
 from .common import CLUSTER, LOGIN, bash_cell, create_instance, require_available_status
 
 ENGINE = "aurora-postgresql"
@@ -87,7 +87,7 @@ def check_cluster(region: RegionView, _evidence: Evidence) -> Passed:
             f"A database named {LOGIN.database}.",
         )
     require_available_status(cluster["Status"], f"cluster `{CLUSTER}`")
-    if not region.has_master_password(CLUSTER, LOGIN.password):
+    if not require_existing(region.has_master_password(CLUSTER, LOGIN.password), f"cluster `{CLUSTER}`"):
         raise Mistake(
             "other-password",
             f"The master password of `{CLUSTER}` isn't the one in `$PGPASSWORD`.",

@@ -3,7 +3,7 @@ import re
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import SQL_QUOTES_ADVICE, count_connections, require_cluster, require_writer
+from ..common import SQL_QUOTES_ADVICE, count_connections, require_cluster, require_logs, require_writer
 from .common import CLUSTER, INSTANCE_QUERY, bash_cell, fetch_book_writers, psql
 
 TITLE = "Ulysses"
@@ -58,7 +58,7 @@ def check_read_only_error(region: RegionView, _evidence: Evidence) -> Passed:
     writer = require_writer(cluster)
     connections = count_connections(region, cluster["ReaderEndpoint"], cluster["ClusterCreateTime"])
     reached = set(connections) & set(region.instances(CLUSTER))
-    logs = {name: "".join(reversed(region.logs(name, LOG_FILES))) for name in sorted(reached)}
+    logs = {name: "".join(reversed(require_logs(region, name, LOG_FILES))) for name in sorted(reached)}
     for name, log in logs.items():
         if READ_ONLY_ERROR in log:
             return Passed(f"{name} rejected the insert with error 25006: {READ_ONLY_ERROR}.")

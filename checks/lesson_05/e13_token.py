@@ -3,7 +3,7 @@ import re
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import RegionView, SqlError
 
-from ..common import require_available_writer
+from ..common import require_available_writer, require_logs
 from .common import TRIAL, bash_cell, psql_with_token, query_with_token, require_trial
 
 _CREATE = "create table if not exists visits (at timestamptz default now())"
@@ -45,7 +45,7 @@ def check_token_login(region: RegionView, _evidence: Evidence) -> Passed:
     except SqlError as error:
         if error.sqlstate != "42P01":
             raise
-        if users := _REFUSED_LOGIN.findall("\n".join(region.logs(writer, 2))):
+        if users := _REFUSED_LOGIN.findall("\n".join(require_logs(region, writer))):
             name = "login-refused" if users[-1] == "postgres" else "other-user"
             raise Mistake(name, f"The writer refused a login as `{users[-1]}`.", _EXPECTED) from error
         raise Mistake(

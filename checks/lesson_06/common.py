@@ -10,6 +10,8 @@ from aurora_lab.course.region_view import Document, RegionView, SqlError
 from aurora_lab.models.billing import HOURS_PER_MONTH
 from aurora_lab.models.price_book import price_book
 
+from ..common import require_existing
+
 GIVEN_NAMES = ["instance ferry-[1-9]"]
 ASKED_NAMES = ["cluster ferry", "snapshot night"]
 CLUSTER = DATABASE = "ferry"
@@ -157,7 +159,8 @@ def peak_acus(region: RegionView, name: str, since: float) -> float:
 
 def capacity_points(region: RegionView, name: str) -> list[tuple[float, float, float]]:
     """Return the capacity history, as (time, ACUs, lab clock scale), of the newest instance that had this name."""
-    histories = [history for history in region.capacity(CLUSTER) if history["instance"] == name]
+    capacity = require_existing(region.capacity(CLUSTER), f"cluster `{CLUSTER}`")
+    histories = [history for history in capacity if history["instance"] == name]
     newest = max(histories, key=lambda history: float(history["until"]), default=None)
     return [(point["at"], point["acus"], point["scale"]) for point in newest["points"]] if newest else []
 

@@ -10,6 +10,7 @@ from ..common import (
     StoppedWriting,
     require_available_writer,
     require_cluster,
+    require_logs,
     require_survival,
     verify_drill,
 )
@@ -156,7 +157,9 @@ def _stored_numbers(region: RegionView) -> list[object]:
 def _has_rejected_duplicate(region: RegionView) -> bool:
     """Return whether the writer's server log shows a duplicate key since the latest failover."""
     writer = require_available_writer(region, require_cluster(region, CLUSTER))
-    times = [at for server_log in region.logs(writer, 2) for at in DUPLICATE_KEY_ERROR.findall(server_log)]
+    times = [
+        at for server_log in require_logs(region, writer) for at in DUPLICATE_KEY_ERROR.findall(server_log)
+    ]
     return any(
         max(times, default="") >= f"{failover.started_at.astimezone(UTC):%Y-%m-%d %H:%M:%S}"
         for failover in completed_failovers(region)[-1:]

@@ -8,6 +8,8 @@ from typing import Any
 from aurora_lab.course.exercises import Mistake
 from aurora_lab.course.region_view import RegionView, SqlError
 
+from ..common import require_existing
+
 GIVEN_NAMES = ["DSQL cluster tickets", "cluster old-shop"]
 MAX_SCALE = 10
 """DSQL ends a transaction after 5 lab minutes. On a faster clock, a busy machine would reach that."""
@@ -81,7 +83,9 @@ def recent_transactions(region: RegionView) -> list[Transaction]:
             int(item["rows"]),
             bool(item["locked"]),
         )
-        for item in region.dsql_transactions(require_dsql_cluster_id(region))
+        for item in require_existing(
+            region.dsql_transactions(require_dsql_cluster_id(region)), "DSQL cluster"
+        )
         if item["block"]
     ]
     if not transactions:

@@ -76,7 +76,7 @@ def _has_loans_table(region: RegionView, cluster: Document) -> bool:
 
 def require_branch(region: RegionView) -> Document:
     """Return the branch for the pull request. Raise Mistake if it doesn't exist, or Pending if it isn't available."""
-    branch = region.branches(LIBRARY).get(BRANCH) if region.cluster(LIBRARY) else None
+    branch = (region.branches(LIBRARY) or {}).get(BRANCH) if region.cluster(LIBRARY) else None
     if branch is None:
         raise Mistake(
             "no-branch",

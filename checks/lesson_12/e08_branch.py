@@ -56,7 +56,7 @@ def _create_branch_code(extra_arguments: str) -> str:
 def check_branch_ttl(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that `library` has a branch `pr-7` that expires after three days."""
     require_cluster(region, LIBRARY)
-    if BRANCH not in region.branches(LIBRARY) and region.cluster(BRANCH):
+    if BRANCH not in (region.branches(LIBRARY) or {}) and region.cluster(BRANCH):
         raise Mistake(
             "a-clone", f"`{BRANCH}` is a DB cluster, not a branch.", f"A branch `{BRANCH}` of `{LIBRARY}`."
         )

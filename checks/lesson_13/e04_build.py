@@ -6,7 +6,7 @@ from aurora_lab.course.region_view import Document, RegionView
 from aurora_lab.emulator.controlplane.simple_resources.instance_classes import SERVERLESS_CLASS
 from aurora_lab.models.usage import ClusterUsage
 
-from ..common import format_names, require_cluster
+from ..common import format_names, require_cluster, require_existing
 from .common import (
     CLUSTER,
     FIRST_DAY,
@@ -118,7 +118,7 @@ def check_cluster_matches_plan(region: RegionView, evidence: Evidence) -> Passed
             "That's a good choice at work, but the next cells use this password. Create the cluster with "
             "`MasterUserPassword`.",
         )
-    if not region.has_master_password(CLUSTER, PASSWORD):
+    if not require_existing(region.has_master_password(CLUSTER, PASSWORD), f"cluster `{CLUSTER}`"):
         raise Mistake(
             "other-password", "The master user has a different password.", f"The password `{PASSWORD}`."
         )

@@ -21,6 +21,7 @@ from ..common import (
     query_instance,
     require_available_writer,
     require_cluster,
+    require_logs,
     unwrap_singleton,
 )
 
@@ -164,7 +165,7 @@ def _find_program_by_pid(region: RegionView, pid: int) -> str:
         return _match_program(str(rows[0][0]))
     writer = require_available_writer(region, require_cluster(region, CLUSTER))
     # Read two log files, because each covers only one hour and the session may have ended in the previous one.
-    for server_log in region.logs(writer, 2):
+    for server_log in require_logs(region, writer):
         if users := re.findall(
             rf":(\w+)@{DATABASE}:\[{pid}\]:.*(?:administrator command|user request)", server_log
         ):

@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import Login, RegionView
 
-from ..common import require_cluster
+from ..common import require_cluster, require_existing
 from .common import CLUSTER, WAIT_COMMANDS, bash_cell, require_cluster_and_writer
 
 DAY_SECONDS = 24 * 3600
@@ -70,7 +70,8 @@ def check_mysql_cluster(region: RegionView, _evidence: Evidence) -> Passed:
     if (window := cluster["BacktrackWindow"]) < DAY_SECONDS:
         raise Mistake("short-window", f"The backtrack window is {window:,} seconds.", expected)
     _, writer = require_cluster_and_writer(region)
-    if not region.can_log_in_to_mysql(cluster["Endpoint"], Login("teacher", "chalk-dust-18", "school")):
+    can_log_in = region.can_log_in_to_mysql(cluster["Endpoint"], Login("teacher", "chalk-dust-18", "school"))
+    if not require_existing(can_log_in, f"endpoint of `{CLUSTER}`"):
         raise Mistake(
             "other-password",
             "`teacher` can't log in with the password `chalk-dust-18`.",

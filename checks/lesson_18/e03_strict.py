@@ -1,6 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
+from ..common import require_existing
 from .common import (
     CLUSTER,
     PARAMETER_GROUP,
@@ -69,7 +70,7 @@ def check_strict_sql_mode(region: RegionView, _evidence: Evidence) -> Passed:
     expected = "A strict `sql_mode`, from the cluster's own parameter group."
     if group.startswith("default."):
         raise Mistake("default-group", f"The cluster uses the group `{group}`.", expected)
-    group_mode = region.parameters(group).get("sql_mode", "")
+    group_mode = require_existing(region.parameters(group), f"parameter group `{group}`").get("sql_mode", "")
     if not _is_strict(group_mode):
         description = f"sets `sql_mode` to {group_mode}" if group_mode else "doesn't set `sql_mode`"
         raise Mistake("not-strict", f"The cluster uses the group `{group}`, which {description}.", expected)

@@ -3,6 +3,7 @@ from datetime import UTC, datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
+from ..common import require_existing
 from .common import (
     CLUSTER,
     MYSQL_COMMAND,
@@ -82,7 +83,7 @@ def check_backtrack(region: RegionView, _evidence: Evidence) -> Passed:
     entry_times = [datetime.fromisoformat(at).replace(tzinfo=UTC) for at, _ in last_entry]
     backtracks = [
         item
-        for item in region.backtracks(CLUSTER)
+        for item in require_existing(region.backtracks(CLUSTER), f"cluster `{CLUSTER}`")
         if item["Status"] == "completed"
         and all(item["BacktrackRequestCreationTime"] > at for at in entry_times)
     ]

@@ -1,6 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
+from ..common import require_existing
 from .common import (
     MYSQL_COMMAND,
     bash_cell,
@@ -64,7 +65,8 @@ def check_binlog_enabled(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that the writer was rebooted with `binlog_format` ROW, and keeps its binlog for three days."""
     cluster, writer = require_cluster_and_writer(region)
     group = cluster["DBClusterParameterGroup"]
-    if (binlog_format := region.parameters(group).get("binlog_format", "OFF")).upper() != "ROW":
+    parameters = require_existing(region.parameters(group), f"parameter group `{group}`")
+    if (binlog_format := parameters.get("binlog_format", "OFF")).upper() != "ROW":
         raise Mistake(
             "not-row", f"In the cluster's group, `{group}`, `binlog_format` is {binlog_format}.", "ROW."
         )

@@ -6,7 +6,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.course.scenarios.lesson_20 import PAST_ORDERS, TRIAL_CLUSTER
 
-from ..common import require_cluster
+from ..common import require_cluster, require_logs
 from .common import DATABASE, require_trial_writer
 
 _RESTORE = '%%bash\npg_restore --host="$TRIAL" --single-transaction {} shop.dump\n'
@@ -89,6 +89,6 @@ def _count_ignored_errors(region: RegionView, writer: str) -> int:
         return 0
     # The log has whole seconds, and an answer may query the result right after its restore.
     since = f"{connections[-1].at.astimezone(UTC) - timedelta(seconds=1):%Y-%m-%d %H:%M:%S}"
-    entries = _OWNER_CHANGE.findall("\n".join(region.logs(writer, 2)))
+    entries = _OWNER_CHANGE.findall("\n".join(require_logs(region, writer)))
     errors = max(Counter(process for at, process in entries if at >= since).values(), default=0)
     return errors if errors > 1 else 0

@@ -86,6 +86,7 @@ def test_logs_are_the_newest_of_one_instance(view, aws) -> None:
         {"DBInstanceIdentifier": instance, "LogFileName": str(at), "LastWritten": at}
         for instance, at in (("a", 2), ("a", 3), ("a", 1), ("b", 4))
     ]
+    aws.listings["describe_db_instances"] = [{"DBInstanceIdentifier": "a"}]
     aws.answers["download_db_log_file_portion"] = lambda **params: {"LogFileData": " ".join(params.values())}
     assert view.logs("a", 2) == ["a 3", "a 2"]
 
@@ -109,16 +110,19 @@ def test_only_manual_snapshots_and_changed_parameters_are_listed(view, aws) -> N
         "DBInstanceNotFound",
         "DBClusterEndpointNotFoundFault",
         "GlobalClusterNotFound",
+        "DBParameterGroupNotFound",
+        "InvalidParameterValue",
     ],
 )
 def test_missing_resource_is_none(view, aws, code: str) -> None:
     aws.answers["describe_db_clusters"] = aws_error(code)
-    assert view.cluster("shop") is None
+    aws.answers["describe_db_cluster_parameters"] = aws_error(code)
+    assert (view.cluster("shop"), view.parameters("mine")) == (None, None)
 
 
 def test_any_other_refusal_means_that_the_region_is_gone(view, aws) -> None:
     aws.answers["describe_db_clusters"] = aws_error("ServiceUnavailable", "down")
-    with pytest.raises(RegionGoneError, match=r"refused describe_db_clusters.*down"):
+    with pytest.raises(RegionGoneError, match=r"refused .*down"):
         view.cluster("shop")
 
 

@@ -4,13 +4,13 @@ import ast
 import inspect
 import textwrap
 from annotationlib import Format
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import pairwise
 from typing import Any
 
-from aurora_lab.manual.reference.markdown import format_code, format_docstring
+from aurora_lab.manual.reference.markdown import format_code, format_docstring, format_list, format_prose
 
 MAX_SIGNATURE_WIDTH = 88
 
@@ -36,14 +36,31 @@ def find_members(cls: type) -> list[Member]:
     return [members[name] for name in sorted(members) if not name.startswith("_")]
 
 
-def render_members(cls: type, receiver: str, level: int) -> Iterator[str]:
+def render_members(cls: type, receiver: str, level: int, omit: Collection[str] = ()) -> Iterator[str]:
     """Yield a section for each member, as `receiver.name`."""
     for member in find_members(cls):
+        if member.name in omit:
+            continue
         yield f"{'#' * level} `{receiver}.{member.name}`"
         usage = f"{receiver}.{member.name}{member.signature}"
         if member.signature:
             yield format_code(f"with {usage}:\n    ..." if member.is_context_manager else usage, "python")
         yield format_docstring(member.docstring)
+
+
+def render_definition(value: Any, level: int) -> Iterator[str]:
+    """Yield a section on how to call a function or a class, with a list of the class's attributes."""
+    name = value.__name__
+    yield f"{'#' * level} `{name}`"
+    is_class = inspect.isclass(value)
+    if inspect.isfunction(function := value.__init__ if is_class else value):
+        signature = _describe_method(name, function if is_class else staticmethod(function)).signature
+        yield format_code(name + signature.removesuffix(" -> None"), "python")
+    yield format_docstring(value.__doc__)
+    if is_class:
+        yield format_list(
+            f"`{item.name}`: {format_prose(item.docstring)}" for item in _find_attributes(value)
+        )
 
 
 def _find_functions(cls: type) -> Iterator[Member]:

@@ -2,13 +2,14 @@
 
 from pathlib import Path
 
-from aurora_lab.manual.reference import commands, environment, fixtures, lab
+from aurora_lab.manual.reference import commands, environment, fixtures, lab, region
 
 COMMAND = "uv run python -m aurora_lab.manual.reference"
 FOLDER = Path(__file__).resolve().parents[3] / "docs" / "reference"
 PAGES = {
     "commands.md": commands.render,
     "lab.md": lab.render,
+    "region.md": region.render,
     "fixtures.md": fixtures.render,
     "environment.md": environment.render,
 }

@@ -17,6 +17,7 @@ FIRST_PAGES = (
     "pytest-aurora",
     "commands",
     "lab",
+    "region",
     "architecture",
 )
 """The pages to read first in their sections. All others follow in alphabetical order."""

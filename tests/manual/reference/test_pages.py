@@ -18,6 +18,7 @@ from aurora_lab.cli.main import main
 from aurora_lab.common.home import Home
 from aurora_lab.course.lab import Lab
 from aurora_lab.course.real_aws.api import RealAws
+from aurora_lab.course.region_view import RegionView
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.manual.reference.pages import COMMAND, FOLDER, PAGES, render_page, write_pages
 from aurora_lab.testing.fixtures import Aurora, Measured
@@ -139,3 +140,7 @@ def test_every_documented_name_has_a_docstring(name: str) -> None:
         if "." in heading and not re.sub(r"(?s)```.*?```", "", text).strip()
     ]
     assert undocumented == []
+
+
+def test_region_page_has_every_method_for_checks() -> None:
+    assert find_missing_names("region.md", "region", RegionView) == ["from_home", "warm_up"]
