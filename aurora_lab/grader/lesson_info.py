@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
 
-from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.exercises import Exercise, load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.notebooks import Notebook
 from aurora_lab.course.places import COURSE_ENV_VAR, CatalogEntry, CourseError, find_places, read_catalog
@@ -38,16 +38,17 @@ def lesson_titles() -> dict[str, str]:
 
 @cache
 def max_points_by_exercise(lesson: str) -> Mapping[str, int]:
-    """Return the maximum points of each exercise from the lesson's checks, or {} for an unknown lesson.
+    """Return the maximum points of each exercise, or {} for an unknown lesson. Raise CheckLoadError."""
+    return {name: exercise.points for name, exercise in load_exercises(lesson).items()}
 
-    Raise CheckLoadError if the checks can't be loaded.
-    """
+
+def load_exercises(lesson: str) -> Mapping[str, Exercise]:
+    """Return the exercises of a lesson's checks, or {} for an unknown lesson. Raise CheckLoadError."""
     try:
         file = find_places().checks_path(lesson)
     except CourseError:
         return {}
-    exercises = load_lesson(file).exercises
-    return {name: exercise.points for name, exercise in exercises.items()}
+    return load_lesson(file).exercises
 
 
 def describe_name_mismatch(path: str, lesson: str) -> str:

@@ -34,6 +34,7 @@ OPTIONAL_FIELDS = (
     "upload",
     "roster_id",
     "pending_lesson",
+    "predictions",
 )
 """Fields of a submission that are missing in reports of earlier releases."""
 ENVIRONMENT_DEPENDENT_VERDICTS = (REGION_GONE, "database-refused")
@@ -124,6 +125,8 @@ class Submission:
     """Which exercises count. It is stored with the assignment, not with the submission."""
     pending_lesson: str = ""
     """The lesson for which this upload has an ungraded file. Cleared once a run has other files of the learner."""
+    predictions: dict[str, str] = field(default_factory=dict)
+    """The letter in each of the notebook's prediction cells, by exercise."""
 
     @property
     def counted(self) -> Sequence[str]:

@@ -55,6 +55,7 @@ FIELDS = {
     "upload": "u",
     "roster_id": "s42",
     "pending_lesson": "01",
+    "predictions": {"01.1": "b"},
 }
 SUBMISSION = Submission(NAME, "(user) apart", [SOLVED, OPTIONAL, FAILED], **FIELDS)
 UNGRADED = Submission("other/x.ipynb", trouble="It is [empty].")

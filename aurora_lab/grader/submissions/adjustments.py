@@ -16,10 +16,12 @@ A learner's `earned` changes no points: it enters what the other rows give, such
 
 import csv
 import re
+from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from difflib import get_close_matches
+from functools import cached_property
 from io import StringIO
 from itertools import chain, zip_longest
 from operator import attrgetter
@@ -39,7 +41,7 @@ from aurora_lab.grader.submissions.csv_tables import (
     read_csv_table,
 )
 from aurora_lab.grader.submissions.gradebook_columns import visible_name
-from aurora_lab.grader.submissions.learners import Learner, LearnerIndex
+from aurora_lab.grader.submissions.learners import Learner, LearnerIndex, LearnerKey
 from aurora_lab.grader.submissions.roster import Roster, Submitter
 
 ADJUSTMENTS_FILE = "adjustments.csv"
@@ -104,7 +106,7 @@ class Adjustment:
         return self.points is None and self.fraction is None
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Adjustments:
     entries: Sequence[Adjustment] = ()
     errors: Sequence[str] = ()
@@ -114,13 +116,17 @@ class Adjustments:
     """Empty if the file doesn't exist yet."""
     separator: str = ","
 
+    @cached_property
+    def _by_learner(self) -> defaultdict[LearnerKey | None, list[Adjustment]]:
+        index = defaultdict[LearnerKey | None, list[Adjustment]](list)
+        for entry in self.entries:
+            index[entry.learner.key if entry.learner else None].append(entry)
+        return index
+
     def applying_to(self, learner: Learner, lesson: str) -> list[Adjustment]:
         """Return the adjustments for a learner and lesson, with the highest priority last."""
-        matches = [
-            entry
-            for entry in self.entries
-            if entry.lesson in ("", lesson) and (entry.learner is None or entry.learner.key == learner.key)
-        ]
+        entries = self._by_learner[None] + self._by_learner[learner.key]
+        matches = [entry for entry in entries if entry.lesson in ("", lesson)]
         return sorted(matches, key=lambda entry: (entry.learner is not None, entry.lesson, entry.line_number))
 
     def format_rows(

@@ -1,13 +1,13 @@
 """Summarizes a graded class for its teacher: each learner's points, and the exercises that most learners missed."""
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
 
 from aurora_lab.grader.counting import format_points
 from aurora_lab.grader.grade import Result
 from aurora_lab.grader.items import BY_CHECKPOINT
-from aurora_lab.grader.report import exercise_title, format_table, name_sort_key
+from aurora_lab.grader.report import Submission, exercise_title, format_table, name_sort_key
 from aurora_lab.grader.submissions.assignments import Assignment, Assignments
 from aurora_lab.grader.submissions.grade_store import is_same_file
 from aurora_lab.grader.submissions.gradebook_columns import find_column
@@ -33,24 +33,30 @@ class MissedExercise:
         return f"{self.wrong + self.unanswered} of {self.learners}"
 
 
-def find_missed_exercises(learners: LearnerIndex, grades: Sequence[FinalGrade]) -> list[MissedExercise]:
-    """Return the exercises that somebody missed, the worst first. Only each learner's counted attempt is used.
-
-    An exercise that doesn't count isn't missed if the learner left it unanswered. Nor is one that was filled in.
-    """
+def find_counted_submissions(learners: LearnerIndex, grades: Sequence[FinalGrade]) -> Iterator[Submission]:
+    """Yield the file that counts for each learner and lesson."""
     counted = {
         (grade.learner.key, grade.attempt.lesson): grade.attempt
         for grade in grades
         if not learners.roster.is_test_student(grade.learner.row)
     }
-    by_exercise: defaultdict[str, list[Result]] = defaultdict(list)
     for submission in learners.submissions:
         key = (learners.learner_for(submission).key, submission.lesson)
         if key in counted and is_same_file(submission.as_attempt(), counted[key]):
             del counted[key]  # the same file may be in two downloads
-            for result in submission.results:
-                if result.name != BY_CHECKPOINT and (result.answered or submission.counts(result)):
-                    by_exercise[result.exercise].append(result)
+            yield submission
+
+
+def find_missed_exercises(learners: LearnerIndex, grades: Sequence[FinalGrade]) -> list[MissedExercise]:
+    """Return the exercises that somebody missed, the worst first. Only each learner's counted attempt is used.
+
+    An exercise that doesn't count isn't missed if the learner left it unanswered. Nor is one that was filled in.
+    """
+    by_exercise: defaultdict[str, list[Result]] = defaultdict(list)
+    for submission in find_counted_submissions(learners, grades):
+        for result in submission.results:
+            if result.name != BY_CHECKPOINT and (result.answered or submission.counts(result)):
+                by_exercise[result.exercise].append(result)
     missed = [
         _summarize(results) for results in by_exercise.values() if not all(each.passed for each in results)
     ]

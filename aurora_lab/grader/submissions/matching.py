@@ -13,6 +13,7 @@ from aurora_lab.grader.submissions.learners import Learner, LearnerIndex, submit
 from aurora_lab.grader.submissions.roster import BRIGHTSPACE, Roster, RosterError
 from aurora_lab.grader.submissions.teams import Teams
 
+MAX_PRINTED_NAMES = 30
 ANONYMOUS_MESSAGE = (
     "Canvas has hidden the names in this download, and its gradebook doesn't have the anonymous IDs. Turn off the "
     "assignment's anonymous grading, and download the submissions again. Nothing was graded."
@@ -57,7 +58,10 @@ def describe_matches(
         column = find_column(roster, assignment.column)
         without = learners.without_submission(assignment.lesson)
         if missing := [learner.name for learner in without if not roster.is_excused(learner.row, column)]:
-            yield f"No submission for lesson {assignment.lesson}: {join_names(missing)}."
+            names = join_names(missing)
+            if len(missing) > MAX_PRINTED_NAMES and not dry_run:
+                names = f"{len(missing):,} learners, whom grades.md lists"
+            yield f"No submission for lesson {assignment.lesson}: {names}."
     usable = {learners.learner_for(item) for item in copies if not item.trouble}
     if unusable := people - usable:
         yield f"No file that can be graded: {join_names(learner.name for learner in unusable)}."

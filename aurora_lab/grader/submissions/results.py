@@ -14,6 +14,7 @@ from aurora_lab.grader.submissions.adjustments import (
 )
 from aurora_lab.grader.submissions.assignments import Assignment, Assignments
 from aurora_lab.grader.submissions.class_summary import (
+    find_counted_submissions,
     find_missed_exercises,
     format_learners,
     format_missed_exercises,
@@ -28,6 +29,7 @@ from aurora_lab.grader.submissions.pending import (
     describe_pending_learners,
     record_platform_marks,
 )
+from aurora_lab.grader.submissions.predictions import format_wrong_predictions
 from aurora_lab.grader.submissions.report_folder import FEEDBACK_FOLDER, GRADEBOOK_FILE
 from aurora_lab.grader.submissions.roster import Roster
 from aurora_lab.grader.submissions.scoring import FinalGrade, compute_final_grades
@@ -109,6 +111,7 @@ def write_class_results(
                 flagged.add((learner, item.lesson))
     summary = [
         *format_missed_exercises(find_missed_exercises(learners, grades)),
+        *format_wrong_predictions([*find_counted_submissions(learners, grades)]),
         *format_learners(learners, grades, assignments, shorten, flagged),
         *_format_list("Similar work", [*sorted(similarities), ADVICE] if similarities else []),
         *_format_list("Adjustments that were not applied", adjustments.errors),

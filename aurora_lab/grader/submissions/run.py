@@ -37,6 +37,7 @@ from aurora_lab.grader.submissions.lateness import (
     update_lateness,
 )
 from aurora_lab.grader.submissions.learners import submitter_of
+from aurora_lab.grader.submissions.predictions import read_predictions
 from aurora_lab.grader.submissions.roster import EMPTY_ROSTER, GITHUB, Roster, Submitter
 from aurora_lab.grader.submissions.similarity import extract_fingerprints
 from aurora_lab.grader.submissions.variants import ClassVariants
@@ -392,6 +393,7 @@ def _prepare_submission(
     previous = store.find_previous(file.name)
     was_late = previous is not None and previous.content == submission.content and previous.late
     digest = grading_digest(content + key.encode(), lesson_number, store.options)
+    submission = replace(submission, predictions=read_predictions(notebook))
     return replace(submission, digest=digest, assignment=lesson_number, late=was_late), copy
 
 

@@ -1,12 +1,13 @@
 """Tests the summary of a graded class."""
 
+import json
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from aurora_lab.grader.items import BY_CHECKPOINT
-from support.grader.graded_class import GradedClass, make_results
+from support.grader.graded_class import GradedClass, make_results, scored_notebook, stub_grading
 
 
 @pytest.fixture
@@ -66,3 +67,38 @@ def test_filled_in_answer_is_not_missed(graded_class: GradedClass, monkeypatch) 
     for name in ("ann", "bo"):
         graded_class.submit(f"{name}/work.ipynb", 4)
     assert "Most missed: 00.5 A title (2 of 2). " in graded_class.grade().output
+
+
+def submit_predictions(graded_class: GradedClass, name: str, *sources: str) -> None:
+    path = graded_class.folder / "class" / name / "work.ipynb"
+    path.parent.mkdir(parents=True)
+    notebook = json.loads(scored_notebook(6))
+    cell = notebook["cells"][0] | {"metadata": {}}
+    notebook["cells"] += [cell | {"id": f"own-{index}", "source": text} for index, text in enumerate(sources)]
+    path.write_text(json.dumps(notebook), encoding="utf-8")
+
+
+def predict(exercise: str, letter: str) -> str:
+    return f'choice = "{letter}"\nlab.predict("{exercise}", choice)'
+
+
+def test_report_has_the_predictions_that_most_got_wrong(graded_class: GradedClass, monkeypatch) -> None:
+    stub_grading(monkeypatch)
+    # The right letters are b and c.
+    submit_predictions(graded_class, "ann", predict("00.1", "A"), predict("00.2", "a"))
+    submit_predictions(graded_class, "bo", "lab.predict('00.1', 'a')", predict("00.2", "c"))
+    submit_predictions(graded_class, "cy", predict("00.1", "b"), predict("00.2", "?"))
+    submit_predictions(graded_class, "di", predict("00.1", "?"), predict("00.2", "z"), predict("07.1", "a"))
+    for paths in (["class"], ["class"], []):  # graded, reused, and only stored
+        assert graded_class.grade("--lesson", "00", paths=paths).exit_code == 0
+        ((title, wrong, common, right),) = read_rows(graded_class, "Predictions that most learners got wrong")
+        assert (title[:4], wrong, common, right[:2]) == ("00.1", "2 of 3", "2×: a", "b:")
+
+
+def test_many_absent_learners_are_named_only_in_the_report(graded_class: GradedClass) -> None:
+    graded_class.submit("ann/work.ipynb", 6)
+    roster = "\n".join(["name", "ann", *(f"Absent Person{number}" for number in range(40))])
+    _, output = graded_class.grade_with_roster(roster)
+    assert "No submission for lesson 00: 40 learners, whom grades.md lists." in output
+    assert [row[2] for row in read_rows(graded_class, "Learners")].count("no submission") == 40
+    assert "Absent Person39" in graded_class.grade_with_roster(roster, "--dry-run")[1]
