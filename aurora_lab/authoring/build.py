@@ -22,13 +22,21 @@ from aurora_lab.course.formats import light_schema  # noqa: F401 - must precede 
 
 # isort: split
 
+from click import unstyle
 from jupyter_client.manager import AsyncKernelManager
 from nbclient import NotebookClient
-from nbclient.exceptions import CellExecutionError
+from nbclient.exceptions import CellExecutionError, CellTimeoutError, DeadKernelError
 
-from aurora_lab.authoring.lint import lint_lesson
-from aurora_lab.authoring.outline import read_steps
-from aurora_lab.authoring.outputs import minimize_plots, reuse_outputs, scrub_paths, strip_outputs
+from aurora_lab.authoring.check_trials import CELL_TIMEOUT_SECONDS, try_previous_solution, try_wrong_answers
+from aurora_lab.authoring.lint import lint_exercises, lint_source
+from aurora_lab.authoring.outline import read_steps, strip_citations
+from aurora_lab.authoring.outputs import (
+    keep_previous_solution,
+    minimize_plots,
+    reuse_outputs,
+    scrub_paths,
+    strip_outputs,
+)
 from aurora_lab.course.checkpoints.checkpoint import run_lesson_setup
 from aurora_lab.course.display.cards import Status, build_unchecked_card
 from aurora_lab.course.exercises import Lesson, load_lesson
@@ -39,11 +47,10 @@ from aurora_lab.course.formats.lesson_source import (
     INSTRUCTOR,
     LEARNER_ROLES,
     RESULT,
-    FrontMatter,
     LessonSource,
     SourceCell,
     SourceError,
-    read_source,
+    parse_source,
     strip_solution,
 )
 from aurora_lab.course.formats.notebooks import NotebookError
@@ -51,12 +58,11 @@ from aurora_lab.course.kernel.bash_magic import LAB_OPTION
 from aurora_lab.course.kernel.kernel_connection import print_to_stderr
 from aurora_lab.course.kernel.kernel_runner import KernelRunner
 from aurora_lab.course.kernel.launcher import LabKernelSpecManager
-from aurora_lab.course.places import CourseError, CoursePaths
+from aurora_lab.course.places import EDITIONS_FOLDER, CourseError, CoursePaths
 from aurora_lab.course.views.stored_map import strip_widgets
 from aurora_lab.grader.fresh_region import fresh_region
 
 NBGRADER_SCHEMA_VERSION = 3
-CELL_TIMEOUT_SECONDS = 120
 
 LAB_IMPORT = re.compile(r"^from aurora_lab import lab(?: +#.*)?$\n{0,2}", re.MULTILINE)
 FIRST_LINES = "from aurora_lab import lab  # the course's helpers. If this fails, choose its kernel.\n\n"
@@ -92,8 +98,8 @@ def execute_notebook(
         )
         try:
             execution.result()
-        except CellExecutionError as error:
-            raise CourseError(f"A cell of the solved notebook failed:\n{error}") from error
+        except (CellExecutionError, CellTimeoutError, DeadKernelError) as error:
+            raise CourseError(f"A cell of the solved notebook failed:\n{unstyle(str(error))}") from error
         finally:
             # After an interrupt, the kernel may still be starting.
             while not execution.done():
@@ -107,15 +113,15 @@ async def _kill_kernel(kernel: AsyncKernelManager) -> None:
         await kernel.signal_kernel(signal.SIGKILL)
 
 
-def find_failed_checks(notebook: Any) -> list[str]:
-    """Return a message for each check that didn't pass in an executed notebook."""
-    problems = []
+def find_failed_checks(notebook: Any) -> dict[str, str]:
+    """Return a message for each check that didn't pass in an executed notebook, by its cell's id."""
+    problems = {}
     for cell in notebook.cells:
         mark = notebooks.cell_mark(cell)
         if mark.get("role") == "check":
             output_text = "\n".join(output.get("data", {}).get("text/plain", "") for output in cell.outputs)
             if f"{Status.PASS.value[0]} {mark['exercise']} " not in output_text:
-                problems.append(
+                problems[cell.id] = (
                     f"The solution doesn't solve {mark['exercise']}:\n{output_text or 'The check produced no output.'}"
                 )
     return problems
@@ -131,9 +137,7 @@ def build_notebook(source: LessonSource, lesson: Lesson, *, solved: bool) -> Any
         "title": source.front_matter.title,
         "minutes": source.front_matter.minutes,
     }
-    notebook.cells.append(
-        notebooks.new_markdown_cell(_format_introduction(source.front_matter), id="opening")
-    )
+    notebook.cells.append(notebooks.new_markdown_cell(_format_introduction(source), id="opening"))
     for cell in _join_explanations(cell for cell in source.cells if solved or cell.role != INSTRUCTOR):
         notebook.cells.append(_build_cell(cell, source, lesson, solved=solved))
     if optional_exercises := [step.exercise.id for step in read_steps(source, lesson) if step.is_optional]:
@@ -153,13 +157,19 @@ def _join_explanations(cells: Iterable[SourceCell]) -> list[SourceCell]:
     return joined
 
 
-def _format_introduction(front_matter: FrontMatter) -> str:
+def _format_introduction(source: LessonSource) -> str:
+    front_matter = source.front_matter
     objectives = "\n".join(f"- {item}" for item in front_matter.objectives)
-    return (
-        f"# {front_matter.lesson} · {front_matter.title}\n\n"
-        f"About {front_matter.minutes} minutes. Afterward, you can:\n\n{objectives}\n\n"
-        f"Short on time? {front_matter.when_late}\n\n{CITATION_NOTE}"
+    has_citations = any(
+        cell.kind == "markdown" and strip_citations(cell.source) != cell.source for cell in source.cells
     )
+    paragraphs = (
+        f"# {front_matter.lesson} · {front_matter.title}",
+        f"About {front_matter.minutes} minutes." + (objectives and f" Afterward, you can:\n\n{objectives}"),
+        front_matter.when_late and f"Short on time? {front_matter.when_late}",
+        CITATION_NOTE if has_citations else "",
+    )
+    return "\n\n".join(filter(None, paragraphs))
 
 
 def _build_cell(cell: SourceCell, source: LessonSource, lesson: Lesson, *, solved: bool) -> Any:
@@ -170,9 +180,8 @@ def _build_cell(cell: SourceCell, source: LessonSource, lesson: Lesson, *, solve
         if cell.explains:
             notebook_cell.metadata[explanations.METADATA_KEY] = cell.explains
         if cell.picture:
-            notebook_cell["attachments"] = {
-                cell.picture: _read_attachment(source.path.parent / "pictures" / cell.picture)
-            }
+            picture = base64.b64encode(source.picture_path(cell).read_bytes()).decode()
+            notebook_cell["attachments"] = {cell.picture: {"image/png": picture}}
         if cell.tags:
             notebook_cell.metadata["tags"] = list(cell.tags)
         return notebook_cell
@@ -223,30 +232,29 @@ def _nbgrader_metadata(cell: SourceCell, lesson: Lesson) -> dict[str, Any]:
     return metadata
 
 
-def _read_attachment(path: Path) -> dict[str, str]:
-    """Return a PNG as an nbformat attachment. JupyterLab doesn't display attached SVGs."""
-    if path.suffix != ".png":
-        raise SourceError(f"The picture {path.name} must be a PNG.")
+def read_lesson(paths: CoursePaths, number: str) -> tuple[LessonSource, Lesson]:
+    """Return a lesson's source and checks. Raise SourceError with all their problems, or CourseError."""
+    source, problems = parse_source(paths.source_path(number))
+    problems += lint_source(source)
     try:
-        return {"image/png": base64.b64encode(path.read_bytes()).decode()}
-    except OSError as error:
-        raise SourceError(f"The picture {path} cannot be read: {error}") from error
+        lesson = load_lesson(paths.checks_path(number))
+        problems += lint_exercises(source, lesson)
+    except CourseError as error:
+        problems.append(str(error))
+    if problems:
+        raise SourceError("\n".join(problems))
+    return source, lesson
 
 
 def build_lesson_files(
-    paths: CoursePaths, number: str, *, check: bool, keep_outputs: bool = False
+    paths: CoursePaths, number: str, *, check: bool, keep_outputs: bool = False, wrong_answers: bool = True
 ) -> list[str]:
-    """Build a lesson's notebooks, and return any problems. Raise CourseError or SourceError.
+    """Build a lesson's notebooks, try its checks, and return any problems. Raise CourseError or SourceError.
 
     With `check`, write nothing and report notebooks that differ from their source. This ignores the solved notebook's
-    outputs, which contain times and random names. With `keep_outputs`, don't execute a solved notebook whose code is
-    unchanged.
+    outputs, which contain times and random names. With `keep_outputs`, run nothing if the lesson's code is unchanged.
     """
-    source = read_source(paths.source_path(number))
-    lesson = load_lesson(paths.checks_path(number))
-    problems = lint_lesson(source, lesson)
-    if problems:
-        return problems
+    source, lesson = read_lesson(paths, number)
     target = paths.lessons / f"{source.path.stem}.ipynb"
     solved_target = source.path.with_suffix(".ipynb")
     learner_notebook = build_notebook(source, lesson, solved=False)
@@ -265,20 +273,45 @@ def build_lesson_files(
             if not path.exists() or _read_for_comparison(path, executed=path == solved_target) != text
         ]
     _archive_replaced_edition(paths, number, edition)
+    target.parent.mkdir(exist_ok=True)
     target.write_text(notebooks.dumps(learner_notebook), encoding="utf-8")
-    if not (keep_outputs and reuse_outputs(solved, solved_target)):
-        with fresh_region() as region:
-            run_lesson_setup(
-                lesson, KernelRunner(region.workspace, region.environment(), lesson.id, print_to_stderr)
-            )
-            execute_notebook(solved, region.environment(), region.workspace, lesson.cell_seconds)
-            scrub_paths(solved, {str(region.home.folder): "HOME", str(region.workspace): "."})
-        if failed := find_failed_checks(solved):
-            return failed
+    previous = paths.solutions / EDITIONS_FOLDER / f"previous_{number}.ipynb"
+    is_reused = keep_outputs and reuse_outputs(solved, solved_target)
+    if not is_reused:
+        if failures := _run_solved(solved, lesson):
+            locations = {cell.id: cell.location for cell in source.cells}
+            return [f"{locations[cell_id]}: {message}" for cell_id, message in failures.items()]
         minimize_plots(solved, solved_target)
+        keep_previous_solution(solved, solved_target, previous)
     solved.metadata["language_info"] = {"name": "python"}
     solved_target.write_text(notebooks.dumps(solved), encoding="utf-8")
-    return []
+    if is_reused:
+        return []
+    if previous.exists():
+        print_to_stderr(f"Lesson {number}: grading the previous edition's solution ...")
+        for warning in try_previous_solution(previous, lesson):
+            print_to_stderr(warning)
+    if not wrong_answers:
+        return []
+    print_to_stderr(f"Lesson {number}: trying unanswered cells and wrong answers ...")
+    return list(try_wrong_answers(solved_target, lesson))
+
+
+def _run_solved(solved: Any, lesson: Lesson) -> dict[str, str]:
+    """Execute the notebook in a temporary region. Return a message for each cell or check that failed, by its id."""
+    with fresh_region() as region:
+        run_lesson_setup(
+            lesson, KernelRunner(region.workspace, region.environment(), lesson.id, print_to_stderr)
+        )
+        try:
+            execute_notebook(solved, region.environment(), region.workspace, lesson.cell_seconds)
+        except CourseError as error:
+            # The notebook has stopped in the last cell that began.
+            cells = [cell for cell in solved.cells if cell.cell_type == "code"]
+            failed = max(cells, key=lambda cell: cell.execution_count or 0)
+            return {failed.id: str(error)}
+        scrub_paths(solved, {str(region.home.folder): "HOME", str(region.workspace): "."})
+    return find_failed_checks(solved)
 
 
 def _archive_replaced_edition(paths: CoursePaths, number: str, edition: str) -> None:

@@ -36,24 +36,29 @@ def format_instructor_notes(
 
     times = {}
     now = start
+    is_timed = True  # until an exercise isn't in a table of minutes
     for item in plan:
-        times[title(item)] = format_clock(now)
+        times[title(item)] = format_clock(now) if is_timed else ""
         now += item.minutes or 0
+        is_timed &= isinstance(item, Idea) or item.minutes is not None
     rows = [f"| {times[title(item)]} | {item.minutes or ''} | {title(item)} |" for item in plan]
-    end = max(now, start + slot.minutes) if slot else now
-    rows += [f"| {format_clock(now)} | {end - now} | Summary and questions |"] if end > now else []
+    end = max(now, start + (slot.minutes if slot else 0 if is_timed else front_matter.minutes))
+    rows += (
+        [f"| {format_clock(now)} | {end - now} | Summary and questions |"] if is_timed and end > now else []
+    )
     header = [f"| {'start' if slot else 'time since the start'} | minutes | what |", "|---|--:|---|"]
-    late_advice = f"{read_late_advice(source)} {front_matter.when_late}"
+    late_advice = f"{read_late_advice(source)} {front_matter.when_late}".strip()
     for name, step in steps.items():
         late_advice = re.sub(rf"{re.escape(name)}\b", f"“{step.exercise.title}”", late_advice)
+    objectives = "\n".join(f"- {item}" for item in front_matter.objectives)
     blocks = [
         f"# {front_matter.lesson} · {front_matter.title}: notes for instructors",
         f"On their own, a learner needs {front_matter.minutes} minutes for the core.",
-        f"**If you are late:** {late_advice}",
-        "\n".join(["Afterward, a learner can:", "", *(f"- {item}" for item in front_matter.objectives)]),
+        late_advice and f"**If you are late:** {late_advice}",
+        objectives and f"Afterward, a learner can:\n\n{objectives}",
         "\n".join([*header, *rows, f"| {format_clock(end)} | | End |"]),
         *(["## What to say"] if any(idea.notes for idea in ideas if idea in plan) else []),
-        *(_format_talk(idea, times[title(idea)]) for idea in plan if isinstance(idea, Idea)),
+        *(_format_talk(idea, times[title(idea)] or "slide") for idea in plan if isinstance(idea, Idea)),
     ]
     mistakes = _read_recorded_mistakes(source)
     for cell in source.cells:
@@ -62,8 +67,8 @@ def format_instructor_notes(
         elif cell.role == "answer":
             step = steps[cell.exercise]
             when = times.get(title(step), "if there is time")
-            minutes = f", {step.minutes} minutes" if step.minutes else ""
-            blocks += [f"## {title(step)}", f"Exercise {cell.exercise}, {when}{minutes}."]
+            facts = (f"Exercise {cell.exercise}", when, f"{step.minutes} minutes" if step.minutes else "")
+            blocks += [f"## {title(step)}", f"{', '.join(filter(None, facts))}."]
             blocks += _format_step(step, mistakes)
             aside = (idea for idea in ideas if idea.position == cell.exercise and idea not in plan)
             blocks += (_format_talk(idea, "slide") for idea in aside)
@@ -102,7 +107,8 @@ def _format_step(step: Step, mistakes: Mapping[str, str]) -> Iterator[str]:
         yield f"It's **{prediction.right}**. {prediction.why}"
         yield prediction.tempting and f"Tempting: {prediction.tempting}"
         yield prediction.ask and f"Ask: {prediction.ask}"
-    yield from ("### Task", step.task, "### Solution", step.solution_block, "### Known mistakes")
+    yield from ("### Task", step.task, "### Solution", step.solution_block)
+    yield "### Known mistakes" if exercise.wrong else ""
     for name, wrong in exercise.wrong.items():
         seen = mistakes.get(f"{exercise.id}-{name}")
         yield f"- {seen}\n  - {wrong.explanation}" if seen else f"- {wrong.explanation}"

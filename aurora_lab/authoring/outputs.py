@@ -32,14 +32,27 @@ def scrub_paths(notebook: Any, replacements: Mapping[str, str]) -> None:
 
 def reuse_outputs(solved: Any, previous_path: Path) -> bool:
     """Copy the outputs of the previous solved notebook if its code is unchanged. Return whether they were copied."""
-    cells = _code_cells(solved)
-    previous_cells = _read_code_cells(previous_path)
-    if [(cell.id, cell.source) for cell in cells] != [(cell.id, cell.source) for cell in previous_cells]:
+    if not _has_same_code(solved, previous_path):
         return False
-    for cell, previous in zip(cells, previous_cells, strict=True):
+    for cell, previous in zip(_code_cells(solved), _read_code_cells(previous_path), strict=True):
         cell.outputs = previous.outputs
         cell.execution_count = previous.execution_count
     return True
+
+
+def keep_previous_solution(solved: Any, previous_path: Path, target: Path) -> None:
+    """Copy the previous solved notebook's code to `target` if it has changed, for trying later checks on it."""
+    if previous_path.exists() and not _has_same_code(solved, previous_path):
+        previous = notebooks.read(previous_path)
+        previous.cells = _code_cells(previous)
+        target.parent.mkdir(exist_ok=True)
+        target.write_text(strip_outputs(notebooks.dumps(previous)), encoding="utf-8")
+
+
+def _has_same_code(solved: Any, path: Path) -> bool:
+    return [(cell.id, cell.source) for cell in _code_cells(solved)] == [
+        (cell.id, cell.source) for cell in _read_code_cells(path)
+    ]
 
 
 def minimize_plots(solved: Any, previous_path: Path) -> None:

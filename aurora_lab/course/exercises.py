@@ -1,4 +1,4 @@
-"""Defines exercises. Each has a check, a sequence of hints, and known wrong answers.
+"""Defines exercises. Each has a check, and may have hints and known wrong answers.
 
 An exercise is a decorated function:
 
@@ -15,13 +15,14 @@ a single file, `checks/lesson_NN.py`. A lesson that doesn't start from an empty 
 
 A check receives a read-only view of the region, and the *evidence*: the learner's notebook variables as plain data.
 It must not change anything. Each mistake has a name. If the name is a key of `wrong`, the explanation comes from
-there, and a test proves that this wrong answer fails with that name.
+there, and `aurora-lab build` proves that this wrong answer fails with that name.
 """
 
 import hashlib
 import importlib.machinery
 import importlib.util
 import math
+import re
 import sys
 import traceback
 from collections.abc import Callable, Mapping, Sequence
@@ -81,7 +82,7 @@ class Wrong:
     """A known wrong answer, and the explanation for a learner who gives it."""
 
     source: str
-    """The answer cell as such a learner would write it. Tests run it instead of the solution."""
+    """The answer cell as such a learner would write it. `aurora-lab build` runs it instead of the solution."""
     explanation: str
     """Why it is wrong and how to fix it, in one or two sentences."""
     undo: str = ""
@@ -139,6 +140,8 @@ class Exercise:
     """The kind and the name of each fault that the exercise begins with. Its cards don't offer to end them."""
     only_computes: bool = False
     """Whether neither the answer nor the check uses the region. It can then be done at any time, without an undo."""
+    location: str = field(default="", compare=False)
+    """`FILE:LINE` of its definition."""
 
     @property
     def lesson(self) -> str:
@@ -156,8 +159,8 @@ def exercise(
     title: str,
     *,
     points: int = 1,
-    hints: Sequence[str],
-    wrong: Mapping[str, Wrong],
+    hints: Sequence[str] = (),
+    wrong: Mapping[str, Wrong] | None = None,
     variables: Sequence[str] = (),
     prediction: Prediction | None = None,
     needs: Sequence[str] | None = None,
@@ -167,6 +170,10 @@ def exercise(
     only_computes: bool = False,
 ) -> Callable[[Check], Exercise]:
     """Turn the decorated check function into an Exercise."""
+    if not (isinstance(id, str) and re.fullmatch(r"\d\d\.\d+", id)):
+        raise ValueError(f"An exercise's id is a string such as \"90.1\", and {id!r} isn't.")
+    caller = sys._getframe(1)
+    location = f"{caller.f_code.co_filename}:{caller.f_lineno}"
 
     def decorate(check: Check) -> Exercise:
         return Exercise(
@@ -175,7 +182,7 @@ def exercise(
             points,
             check,
             hints,
-            wrong,
+            wrong or {},
             variables,
             prediction,
             needs,
@@ -183,6 +190,7 @@ def exercise(
             copied,
             outages,
             only_computes,
+            location,
         )
 
     return decorate
@@ -262,8 +270,8 @@ def load_lesson(path: Path) -> Lesson:
     if not ordered:
         raise CheckLoadError(f"{path} defines no exercise.")
     exercises = {item.id: item for item in ordered}
-    if len(exercises) != len(ordered):
-        raise CheckLoadError(f"{path} defines an exercise twice.")
+    if repeated := [item for item in ordered if exercises[item.id] is not item]:
+        raise CheckLoadError(f"{repeated[0].location}: exercise {repeated[0].id} is defined twice.")
     settings = modules[0]
     return Lesson(
         ordered[0].lesson,

@@ -216,6 +216,8 @@ class Lab(LabHelpers, MySqlHelpers):
         """Show the next hint of an exercise. Once all have been shown, show the last one again."""
         metadata = self._exercise_metadata(exercise)
         title = f"{exercise} {metadata['title']}"
+        if not metadata["hints"]:
+            return Card(Status.INFO, f"Exercise {exercise} has no hints.")
         number = self._lesson_record(exercise).advance_hint(exercise, metadata["hints"])
         hint = self._checker.request(op="hint", exercise=exercise, number=number)["hint"]
         rows = [(f"Hint {number + 1} of {metadata['hints']}", hint)]
@@ -703,7 +705,8 @@ class Lab(LabHelpers, MySqlHelpers):
             rows += self._retry_rows(own.get("tries", 0))
             # Offer the hint without showing it, so that learners can think first.
             all_seen = own.get("hints", 0) >= metadata["hints"]
-            no_more_hints = f"You've seen all the hints. {self._solution_instructions(exercise)}"
+            reason = "You've seen all the hints." if metadata["hints"] else "This exercise has no hints."
+            no_more_hints = f"{reason} {self._solution_instructions(exercise)}"
             rows.append(("Hint", no_more_hints if all_seen else self._format_hint_offer(exercise)))
         outcome = "fails now, but you solved it earlier" if "passed" in own else "not yet"
         title = f"{exercise} {metadata['title']}: {outcome}"

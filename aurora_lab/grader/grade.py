@@ -86,7 +86,10 @@ class Result:
     core: tuple[str, ...] = ()
     """The core exercises of the notebook's edition. Empty if the current edition's core applies."""
     note: str = ""
-    """Why the grader may have awarded too little or, after a pass, which cell had broken the answer."""
+    """Why the grader may have awarded too little or, after a pass, which cell had broken the answer.
+
+    For a wrong or unanswered cell of `--prove`, how the check has misjudged it.
+    """
 
     @property
     def is_extra(self) -> bool:

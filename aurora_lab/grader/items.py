@@ -332,7 +332,9 @@ class WrongAnswerItem(_GradedItem):
         except CellAbortedError as error:
             verdict = _aborted_verdict(self.exercise, error)
         kind = UNTOUCHED if self.mistake == UNTOUCHED else "wrong"
-        self.report(Outcome(verdict, [*failures, *undo_failures]), kind=kind, max_points=0)
+        failures += undo_failures
+        problem = self._describe_problem(verdict, failures, undo_failures)
+        self.report(Outcome(verdict, failures, note=problem), kind=kind, max_points=0)
         if verdict.passed:
             verdict = Verdict(
                 self.exercise.id,
@@ -341,9 +343,23 @@ class WrongAnswerItem(_GradedItem):
                 verdict.seen,
                 f"The check fails with the mistake {self.mistake}.",
             )
-        is_check_broken = verdict.name in (WRONG_ANSWER_PASSED, CHECK_CRASHED, REGION_GONE)
-        if is_check_broken or undo_failures or self.mistake not in (UNTOUCHED, verdict.name):
-            raise ExerciseFailedError(verdict, [*failures, *undo_failures])
+        if problem:
+            raise ExerciseFailedError(verdict, failures)
+
+    def _describe_problem(self, verdict: Verdict, failures: list[str], undo_failures: list[str]) -> str:
+        """Return what the lesson's author has to correct, or "" if the check has judged this answer as declared."""
+        answer = "the unanswered cell" if self.mistake == UNTOUCHED else f"the wrong answer {self.mistake!r}"
+        if verdict.passed:
+            problem = f"passes: {verdict.seen}"
+        elif verdict.name in (CHECK_CRASHED, REGION_GONE):
+            problem = f"gets no verdict: {verdict.seen}"
+        elif self.mistake not in (UNTOUCHED, verdict.name):
+            problem = f"gets the mistake {verdict.name!r}: {verdict.seen}"
+        elif undo_failures:
+            problem = "can't be undone:"
+        else:
+            return ""
+        return sanitize_line(" ".join([f"in {self.exercise.id}, {answer} {problem}", *failures]))
 
 
 class TrailingCellsItem(_GradedItem):

@@ -4,7 +4,6 @@ import os
 import shutil
 import signal
 from contextlib import nullcontext
-from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -27,7 +26,6 @@ from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.lesson_source import LessonSource, SourceCell, SourceError
 from aurora_lab.course.places import COURSE_ENV_VAR, CourseError, CoursePaths, find_places
 from support.course.lesson_sources import copy_course, load_source
-from support.course.tea_lesson import create_tea_lesson
 from support.fakes.script import patch_imports
 
 pytestmark = pytest.mark.extended
@@ -116,10 +114,10 @@ def test_reference_output_quotes_first_line_of_solved_check(places: CoursePaths)
 
 def test_find_failed_checks_reports_solution_that_fails_its_check(places: CoursePaths) -> None:
     solved = notebooks.read(places.source_path("00").with_suffix(".ipynb"))
-    assert find_failed_checks(solved) == []
+    assert find_failed_checks(solved) == {}
     check = next(cell for cell in solved.cells if notebooks.cell_mark(cell).get("role") == "check")
     check.outputs = [notebooks.new_output(Card(Status.FAIL, "00.1 Give an answer: not yet").mime_bundle())]
-    (problem,) = find_failed_checks(solved)
+    (problem,) = find_failed_checks(solved).values()
     assert problem == "The solution doesn't solve 00.1:\n✗ 00.1 Give an answer: not yet"
 
 
@@ -193,7 +191,7 @@ def first_lesson(places: CoursePaths, tmp_path: Path) -> CoursePaths:
 @pytest.fixture
 def runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
     """Stands in for the region and its kernel. Each check shows a card with `runs.symbol` and the region's paths."""
-    runs = SimpleNamespace(steps=[], symbol="✓")
+    runs = SimpleNamespace(steps=[], tried=[], symbol="✓")
     region = SimpleNamespace(
         home=Home(tmp_path / "home"), workspace=tmp_path / "notebooks", environment={"REGION": "new"}.copy
     )
@@ -217,6 +215,12 @@ def runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
         monkeypatch, build, run_lesson_setup=lambda lesson, runner: runs.steps.append((lesson.id, *runner))
     )
     monkeypatch.setattr(build, "execute_notebook", execute)
+    patch_imports(
+        monkeypatch,
+        build,
+        try_wrong_answers=lambda solved, _lesson: runs.tried.append(solved.name) or (),
+        try_previous_solution=lambda previous, _lesson: runs.tried.append(previous.name) or (),
+    )
     return runs
 
 
@@ -240,26 +244,34 @@ def test_solved_notebook_is_executed_again_unless_its_outputs_can_be_kept(
     assert build_lesson_files(first_lesson, "00", check=False, keep_outputs=True) == []
     assert (len(runs.steps), path.read_bytes()) == (2, built)
     problems = build_lesson_files(first_lesson, "00", check=False)
-    assert problems[0] == "The solution doesn't solve 00.1:\n✗ 00.1 HOME ./file"
+    source = first_lesson.source_path("00")
+    line = source.read_text(encoding="utf-8").splitlines().index('# %% check="00.1"') + 1
+    assert problems[0] == f"{source}:{line}: The solution doesn't solve 00.1:\n✗ 00.1 HOME ./file"
     assert path.read_bytes() == built, "a failed run doesn't replace the solved notebook"
 
 
 def test_lesson_with_a_lint_problem_is_not_built(first_lesson, runs) -> None:
     source = first_lesson.source_path("00")
-    source.write_text(source.read_text(encoding="utf-8") + "\n# %%\nlast = 1\n", encoding="utf-8")
-    (problem,) = build_lesson_files(first_lesson, "00", check=False)
-    assert "does not end with a question" in problem
+    source.write_text(source.read_text(encoding="utf-8") + '\n# %% check="00.99"\n1\n', encoding="utf-8")
+    with pytest.raises(SourceError, match="must call"):
+        build_lesson_files(first_lesson, "00", check=False)
     assert (runs.steps, list(first_lesson.lessons.iterdir())) == ([], [])
 
 
-@pytest.mark.parametrize(
-    ("picture", "message"), [("pot.svg", "must be a PNG"), ("pot.png", "cannot be read")]
-)
-def test_unusable_picture_is_refused(tmp_path: Path, picture: str, message: str) -> None:
-    source, lesson = create_tea_lesson(tmp_path)
-    cell = SourceCell("markdown", "A pot.", "given", "", "pot", picture)
-    with pytest.raises(SourceError, match=f"{picture} {message}"):
-        build_notebook(replace(source, cells=(cell,)), lesson, solved=False)
+def test_checks_are_tried_unless_an_option_leaves_that_out(first_lesson, runs) -> None:
+    def build_and_list_tried(**options: bool) -> list[str]:
+        runs.tried.clear()
+        assert build_lesson_files(first_lesson, "00", check=False, **options) == []
+        return runs.tried
+
+    assert build_and_list_tried(wrong_answers=False) == []
+    assert build_and_list_tried() == ["00_start_here.ipynb"]
+    assert build_and_list_tried(keep_outputs=True) == []
+    source = first_lesson.source_path("00")
+    source.write_text(source.read_text(encoding="utf-8") + "\n# %%\nlast = 1\n", encoding="utf-8")
+    assert build_and_list_tried(keep_outputs=True) == ["previous_00.ipynb", "00_start_here.ipynb"]
+    assert build_and_list_tried(wrong_answers=False) == ["previous_00.ipynb"]
+    assert "last = 1" not in (first_lesson.solutions / ".editions/previous_00.ipynb").read_text()
 
 
 def test_rebuild_keeps_outputs_while_the_code_is_unchanged(places: CoursePaths, tmp_path: Path) -> None:

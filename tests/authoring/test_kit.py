@@ -12,7 +12,6 @@ from playwright.sync_api import expect, sync_playwright
 from aurora_lab.authoring.agenda import WELCOME_MINUTES, plan_lesson
 from aurora_lab.authoring.ideas import read_ideas, read_late_advice, read_wording
 from aurora_lab.authoring.kit import render_slides, write_kit
-from aurora_lab.authoring.lint import CITATION_PATTERN
 from aurora_lab.authoring.notes import format_instructor_notes
 from aurora_lab.authoring.outline import read_steps, strip_citations
 from aurora_lab.cli.main import main
@@ -22,6 +21,7 @@ from aurora_lab.course.learning_paths import LEARNING_PATHS
 from aurora_lab.course.places import CourseError, find_places
 from support.course.browser import CHROMIUM_ARGUMENTS, require_chromium
 from support.course.lesson_sources import load_source
+from support.course.style_rules import CITATION_PATTERN
 from support.course.tea_lesson import create_tea_lesson, prose
 
 pytestmark = pytest.mark.extended

@@ -1,210 +1,107 @@
-"""Tests the rules that every lesson and exercise must satisfy."""
+"""Tests that `build` refuses only what would keep a lesson from working, and says where it is."""
 
-import dataclasses
-import re
-from collections.abc import Callable
-from typing import Any
+from pathlib import Path
 
 import pytest
 
-from aurora_lab.authoring.lint import lint_lesson
-from aurora_lab.course.exercises import Lesson, Prediction, Wrong, load_lesson
-from aurora_lab.course.formats.lesson_source import LessonSource, SourceCell, find_solution
-from aurora_lab.course.places import find_places
-from support.course.lesson_sources import load_source
+from aurora_lab.authoring.build import build_notebook, read_lesson
+from aurora_lab.course.formats.lesson_source import SourceError
+from support.course.small_course import CHECKS, SOURCE, write_small_course
 
-PLACES = find_places()
-
-Mutation = Callable[[LessonSource], LessonSource]
+REAL_AWS = '\n# %% tags=["real-aws"]\n'
+PREDICTION = '\n# %% predict="90.1"\n### BEGIN SOLUTION\nchoice = "a"\n### END SOLUTION\n'
 
 
-@pytest.mark.parametrize("number", PLACES.lesson_numbers())
-def test_every_lesson_passes_lint(number: str) -> None:
-    assert lint_lesson(load_source(number), load_lesson(PLACES.checks_path(number))) == []
+def list_problems(folder: Path, source: str = SOURCE, checks: str = CHECKS) -> list[str]:
+    with pytest.raises(SourceError) as error:
+        read_lesson(write_small_course(folder, source, checks), "90")
+    return str(error.value).replace(f"{folder}/", "").splitlines()
 
 
-def _replace_first_cell(lesson: LessonSource, kind: str, text: str) -> LessonSource:
-    """Return the lesson with `text` in its first cell of this kind."""
-    cells = list(lesson.cells)
-    number = next(number for number, cell in enumerate(cells) if cell.kind == kind)
-    cells[number] = dataclasses.replace(cells[number], source=text)
-    return dataclasses.replace(lesson, cells=tuple(cells))
+@pytest.mark.parametrize("source", [SOURCE, "\ufeff" + SOURCE.replace("\n", "\r\n")], ids=["LF", "BOM, CRLF"])
+def test_one_exercise_without_hints_or_wrong_answers_is_enough(tmp_path: Path, source: str) -> None:
+    lesson = read_lesson(write_small_course(tmp_path, source), "90")
+    cells = build_notebook(*lesson, solved=False).cells
+    assert cells[0].source == "# 90 · Cups\n\nAbout 3 minutes."
+    assert [cell.source for cell in cells[2:]] == ["# Your answer goes here.", 'lab.check("90.1")']
 
 
-def _without_cell(role: str, exercise: str = "05.1") -> Mutation:
-    def mutate(source: LessonSource) -> LessonSource:
-        return _filter_cells(source, lambda cell: (cell.role, cell.exercise) != (role, exercise))
-
-    return mutate
-
-
-def _filter_cells(source: LessonSource, predicate: Callable[[SourceCell], bool]) -> LessonSource:
-    return dataclasses.replace(source, cells=tuple(cell for cell in source.cells if predicate(cell)))
-
-
-def _with_prose(text: str) -> Mutation:
-    """Return a mutation that puts `text` into the first Markdown cell."""
-    return lambda source: _replace_first_cell(source, "markdown", f"![](attachment:05_goal.png)\n\n{text}")
-
-
-def _with_front_matter(**changes: Any) -> Mutation:
-    return lambda source: dataclasses.replace(
-        source, front_matter=dataclasses.replace(source.front_matter, **changes)
-    )
-
-
-def _add_check_of_unknown_exercise(source: LessonSource) -> LessonSource:
-    cell = next(cell for cell in source.cells if cell.role == "check")
-    return dataclasses.replace(source, cells=(dataclasses.replace(cell, exercise="05.99"), *source.cells))
-
-
-def _with_real_aws_cell(text: str) -> Mutation:
-    """Return a mutation that replaces the first cell that creates resources on AWS."""
-
-    def mutate(source: LessonSource) -> LessonSource:
-        number = next(i for i, cell in enumerate(source.cells) if cell.source.startswith("%%real_aws 05"))
-        cell = dataclasses.replace(source.cells[number], source=text)
-        return dataclasses.replace(source, cells=(*source.cells[:number], cell, *source.cells[number + 1 :]))
-
-    return mutate
-
-
-def _remove_citations(source: LessonSource) -> LessonSource:
-    cells = [
-        dataclasses.replace(cell, source=re.sub(r"\[[\d.]+\]", "", cell.source)) for cell in source.cells
+def test_all_problems_are_reported_at_once_with_file_and_line(tmp_path: Path) -> None:
+    source = SOURCE.replace("minutes: 3", "minutes: few").replace("### END SOLUTION", "#")
+    problems = list_problems(tmp_path, source.replace('"90.1")', '"90.2")') + PREDICTION)
+    assert [problem.partition(": ")[0] for problem in problems] == [
+        *(f"solutions/90_cups.py:{line}" for line in (1, 14, 19)),
+        "checks/lesson_90.py:4",
     ]
-    return dataclasses.replace(source, cells=tuple(cells))
 
 
-@pytest.mark.extended
-@pytest.mark.parametrize(
-    ("mutate", "message"),
-    [
-        (
-            lambda source: _replace_first_cell(source, "code", "x = 1\n" * 26),
-            "26 lines of code, but at most 25",
-        ),
-        (
-            lambda source: _replace_first_cell(source, "code", f"x = '{'y' * 90}'"),
-            "a line of code of 96 characters",
-        ),
-        (_with_prose("word " * 121), "words of prose, but at most 120"),
-        (
-            lambda source: _replace_first_cell(source, "markdown", "No picture."),
-            "does not show its picture. Add",
-        ),
-        (_without_cell("check"), "exercise 05.1 needs 1 check cell"),
-        (_without_cell("answer"), "exercise 05.1 needs 1 answer cell"),
-        (_without_cell("prediction"), "exercise 05.1 needs 1 prediction cell"),
-        (_add_check_of_unknown_exercise, "the check cell of 05.99 belongs to no exercise"),
-        (lambda source: dataclasses.replace(source, cells=source.cells[:-1]), "does not end with a question"),
-        (
-            lambda source: _filter_cells(source, lambda cell: "simulated here" not in cell.source),
-            "honesty table",
-        ),
-        (_remove_citations, "no fact is cited"),
-        (_with_prose("Aurora keeps 35 days of it. That is long."), "'35 days' is an AWS figure"),
-        (_with_prose("A class costs $0.26 an hour [8.16]."), "a price needs its citation and its date"),
-        (_with_prose("A class costs $0.26 an hour, in 2026-03."), "a price needs its citation and its date"),
-        (_with_prose("$0.26 and $0.52 an hour, in 2026-03 [8.16]."), "are shown as a formula"),
-        (_with_prose("This is so [3.1, 3.2]."), "is not a citation; write each as [3.11]"),
-        (_with_prose("This is so (FACTS 3.1)."), "is not a citation"),
-        (_with_real_aws_cell("make()"), "must begin with %%real_aws, or it would always run"),
-        (_with_real_aws_cell("%%real_aws\nmake()"), "must declare its resources"),
-        (_with_real_aws_cell("%%real_aws 05 | a cluster\nmake()"), "'a cluster' is not a valid plan item"),
-        (
-            _with_real_aws_cell("%%real_aws 03 | 1 Aurora db.t4g.medium"),
-            "for lesson 03, but this is lesson 05",
-        ),
-        (_with_front_matter(minutes=600), "600 minutes"),
-        (_with_front_matter(objectives=(" ",)), "names no objective"),
-        (_with_front_matter(when_late=""), "what to leave out when late"),
-    ],
-)
-def test_lint_reports_each_violation_of_lesson_rules(mutate: Mutation, message: str) -> None:
-    source, lesson = load_source("05"), load_lesson(PLACES.checks_path("05"))
-    assert any(message in problem for problem in lint_lesson(mutate(source), lesson))
-
-
-def _whole_solution(source: LessonSource) -> str:
-    return f"Nearly all of it:\n{find_solution(source, '05.2')}"
+def test_checks_that_cannot_be_loaded_do_not_hide_the_problems_of_the_source(tmp_path: Path) -> None:
+    assert list_problems(
+        tmp_path, SOURCE.replace("lab.check", "print"), CHECKS.replace('"90.1"', "90.1")
+    ) == [
+        'solutions/90_cups.py:19: this cell must call lab.check("90.1").',
+        "checks/lesson_90.py cannot be loaded: line 4: ValueError: "
+        "An exercise's id is a string such as \"90.1\", and 90.1 isn't.",
+    ]
 
 
 @pytest.mark.parametrize(
-    ("changes", "message"),
+    ("old", "new", "message"),
     [
-        ({"hints": ["a", "b"]}, "2 hints, but at least 3 are required."),
-        ({"hints": ["a", "b", "a"]}, "a hint is empty or repeated."),
-        (
-            {"hints": ["a", "b", _whole_solution]},
-            "a hint is the whole solution; even the last must leave something to do.",
-        ),
-        ({"wrong": {}}, "0 wrong answers, but at least 3 are required."),
-        ({"wrong": {name: Wrong("x", " ") for name in "abc"}}, "the wrong answer 'b' is not explained."),
-        ({"prediction": Prediction("abc", "d", "Why.")}, "the right prediction is not one of its choices."),
+        ('lesson: "90"', 'lesson: "91"', ':1: `lesson` is "91", but must be the two digits'),
+        ("minutes: 3", "minutes: 3\n#     objective: [count]", "'objective' is none of these"),
+        ("minutes: 3", "minutes: 3\n#     objectives: count", "each needs a dash"),
+        ("minutes: 3", "minutes: 3\n#     objectives:\n#       - cups: count them", "a colon needs quotes"),
+        ("title: Cups", "title: Cups: more", "90_cups.py cannot be read"),
+        (' check="90.1"', "", ':4: 90.1 needs one cell `# %% check="90.1"` in 90_cups.py, but has 0.'),
+        (' exercise="90.1"', "", ':4: 90.1 needs one cell `# %% exercise="90.1"` in 90_cups.py, but has 0.'),
     ],
 )
-def test_lint_reports_bad_hints_wrong_answers_and_predictions(changes: dict[str, Any], message: str) -> None:
-    source, lesson = load_source("05"), load_lesson(PLACES.checks_path("05"))
-    if "hints" in changes:
-        changes = {"hints": [hint(source) if callable(hint) else hint for hint in changes["hints"]]}
-    exercise = dataclasses.replace(lesson["05.2"], **changes)
-    assert f"exercise 05.2: {message}" in lint_lesson(
-        source, Lesson("05", {**lesson.exercises, "05.2": exercise})
-    )
-
-
-def test_lint_reports_lesson_with_fewer_than_six_exercises() -> None:
-    source, lesson = load_source("05"), load_lesson(PLACES.checks_path("05"))
-    short_lesson = Lesson("05", dict(list(lesson.exercises.items())[:5]))
-    assert "05_hands_on_psql.py: 5 exercises, but at least 6 are required." in lint_lesson(
-        source, short_lesson
-    )
+def test_mistake_in_the_source_is_named(tmp_path: Path, old: str, new: str, message: str) -> None:
+    assert message in "\n".join(list_problems(tmp_path, SOURCE.replace(old, new)))
 
 
 @pytest.mark.parametrize(
-    ("kind", "text", "problems"),
+    ("cell", "message"),
     [
-        ("code", "x = 1\n" * 25, []),
-        ("code", "x" * 92, []),
-        ("code", "x" * 93, ["a line of code of 93 characters, but at most 92 are allowed."]),
-        ("code", "", []),
-        ("markdown", "word " * 120 + "`some code` (an aside) |", []),
-        ("markdown", "word|" * 121, ["121 words of prose, but at most 120 are allowed."]),
-        ("markdown", "$a\n \n$b `$c $d` \\$e\n```\n$f\n$g\n```", []),
-        ("markdown", "We keep 35 days. Aurora is fine.", []),
-        ("markdown", "Aurora keeps 35 days. So it is [3.11].", []),
-        (
-            "markdown",
-            "It is so [3.11].\n\nAWS allows 2 TiB.",
-            ["'2 TiB' is an AWS figure and needs a citation, such as [3.11]."],
-        ),
-        ("markdown", "It is so [99.1].", ["[99.1] is not in the fact table."]),
+        ('\n# %% check="90.2"\nlab.check("90.2")', 'the checks have no @exercise("90.2", ...)'),
+        ('\n# %% [markdown] picture="a.svg"\n# ![](attachment:a.svg)', "the picture must be a PNG file in"),
+        ('\n# %% [markdown] picture="b.png"\n# ![](attachment:b.png)', "the picture must be a PNG file in"),
+        ('\n# %% [markdown] picture="a.png"\n# No picture.', "does not show its picture. Add"),
+        (f"{REAL_AWS}make()", "must begin with %%real_aws, or it would always run"),
+        (f"{REAL_AWS}# %%real_aws\nmake()", "must declare its resources"),
+        (f"{REAL_AWS}# %%real_aws 90 | a cluster\nmake()", "'a cluster' is not a valid plan item"),
+        (f"{REAL_AWS}# %%real_aws 03 | 1 Aurora db.t4g.medium\nmake()", "lesson 03, but this is lesson 90"),
     ],
-    ids=lambda value: value[:12] if isinstance(value, str) else "",
 )
-def test_cell_is_judged_at_its_limits_and_reported_by_its_number(
-    kind: str, text: str, problems: list[str]
+def test_cell_that_would_not_work_is_reported_at_its_marker(tmp_path: Path, cell: str, message: str) -> None:
+    (pictures := tmp_path / "solutions" / "pictures").mkdir(parents=True)
+    for name in ("a.svg", "a.png"):
+        (pictures / name).touch()
+    problem = list_problems(tmp_path, SOURCE + cell)[0]
+    assert problem.startswith("solutions/90_cups.py:22: ")
+    assert message in problem
+
+
+@pytest.mark.parametrize(
+    ("argument", "cell", "message"),
+    [
+        ("points=1", PREDICTION, "has a prediction cell, so it needs prediction=Prediction(...)."),
+        ('prediction=Prediction("ab", "a", "")', "", 'needs one cell `# %% predict="90.1"`'),
+        ('prediction=Prediction("ab", "c", "")', PREDICTION, "has a prediction whose right letter is not"),
+        ('prediction=Prediction("ab", "", "")', PREDICTION, "has a prediction whose right letter is not"),
+        ('hints="Count."', "", "needs lists for its hints and variables"),
+        ('wrong=[Wrong("", "")]', "", "needs its wrong answers as"),
+        ('wrong={"few": "cups = 1"}', "", "needs its wrong answers as"),
+    ],
+)
+def test_exercise_that_would_not_work_is_reported_at_its_definition(
+    tmp_path: Path, argument: str, cell: str, message: str
 ) -> None:
-    source, lesson = load_source("05"), load_lesson(PLACES.checks_path("05"))
-    source = dataclasses.replace(source, cells=(SourceCell(kind, text, "given", "", "new"), *source.cells))
-    assert lint_lesson(source, lesson) == [f"05_hands_on_psql.py, cell 1: {problem}" for problem in problems]
+    (problem,) = list_problems(tmp_path, SOURCE + cell, CHECKS.replace('"Count",', f'"Count", {argument},'))
+    assert problem.startswith(f"checks/lesson_90.py:4: 90.1 {message}")
 
 
-@pytest.mark.parametrize(("minutes", "is_allowed"), [(4, False), (5, True), (90, True), (91, False)])
-def test_lesson_takes_from_5_to_90_minutes(minutes: int, is_allowed: bool) -> None:
-    source = _with_front_matter(minutes=minutes)(load_source("05"))
-    problem = f"05_hands_on_psql.py: {minutes} minutes, but must be at least 5 and at most 90."
-    assert lint_lesson(source, load_lesson(PLACES.checks_path("05"))) == ([] if is_allowed else [problem])
-
-
-def test_exercise_without_minutes_is_reported() -> None:
-    source = load_source("00")
-    cells = [
-        dataclasses.replace(cell, source=re.sub(r"(?m)^(\| exercise .*)00\.4", r"\1", cell.source))
-        for cell in source.cells
-    ]
-    (problem,) = lint_lesson(
-        dataclasses.replace(source, cells=tuple(cells)), load_lesson(PLACES.checks_path("00"))
-    )
-    assert "00.4 has no time on the agenda" in problem
+def test_exercise_that_is_defined_twice_is_named(tmp_path: Path) -> None:
+    problems = list_problems(tmp_path, checks=CHECKS + CHECKS.replace("check_cups", "check_more"))
+    assert problems == ["checks/lesson_90.py:4: exercise 90.1 is defined twice."]

@@ -1,6 +1,7 @@
 """Tests the notes for instructors that `aurora-lab notes` prints."""
 
 import re
+from dataclasses import replace
 from pathlib import Path
 
 import click.testing
@@ -8,7 +9,6 @@ import pytest
 
 from aurora_lab.authoring.agenda import Slot
 from aurora_lab.authoring.build import build_notebook
-from aurora_lab.authoring.lint import lint_lesson
 from aurora_lab.authoring.notes import format_instructor_notes
 from aurora_lab.authoring.outline import read_steps, strip_citations
 from aurora_lab.cli.main import main
@@ -17,6 +17,7 @@ from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.lesson_source import read_source
 from aurora_lab.course.places import find_places
 from support.course.lesson_sources import load_source
+from support.course.style_rules import lint_style
 from support.course.tea_lesson import create_tea_lesson
 
 pytestmark = pytest.mark.extended
@@ -31,7 +32,7 @@ def test_instructor_cell_is_in_notes_and_solution_but_not_in_learner_notebook(tm
     (tmp_path / "pictures").symlink_to(PLACES.solutions / "pictures")
     path.write_text(text.replace("\n# %%\n", f"\n{note}\n\n# %%\n", 1))
     source, lesson = read_source(path), load_lesson(PLACES.checks_path("05"))
-    assert lint_lesson(source, lesson) == []
+    assert lint_style(source, lesson) == []
     assert "Say this loudly" not in notebooks.dumps(build_notebook(source, lesson, solved=False))
     assert "Say this loudly" in notebooks.dumps(build_notebook(source, lesson, solved=True))
     assert "Say this loudly" in format_instructor_notes(source, lesson)
@@ -115,3 +116,24 @@ def test_slot_sets_the_end_and_makes_a_skipped_exercise_optional(
         "20.2, if there is time, 4 minutes.",
         "20.3, if there is time.",
     ]
+
+
+@pytest.mark.parametrize(
+    ("slot", "end"), [(None, "| 00:30 | | End |"), (Slot("Tea", 40), "| 00:40 | | End |")]
+)
+def test_without_a_table_of_minutes_only_the_start_and_the_end_have_a_time(
+    tmp_path: Path, slot: Slot | None, end: str
+) -> None:
+    source, lesson = create_tea_lesson(tmp_path, "")
+    notes = format_instructor_notes(replace(source, cells=source.cells[1:]), lesson, slot)
+    rows = ["| 00:00 |  | 1 of 2: Brew |", "|  |  | 2 of 2: Pour |", end]
+    assert re.findall(r"^\|.*", notes, re.MULTILINE)[2:] == rows
+    assert "Exercise 20.2.\n" in notes
+
+
+def test_notes_leave_out_what_the_lesson_does_not_have(tmp_path: Path) -> None:
+    source, lesson = create_tea_lesson(tmp_path, "")
+    source = replace(source, front_matter=replace(source.front_matter, objectives=(), when_late=""))
+    exercises = {name: replace(item, wrong={}) for name, item in lesson.exercises.items()}
+    notes = format_instructor_notes(source, replace(lesson, exercises=exercises))
+    assert re.findall("Known mistakes|If you are late|Afterward", notes) == []

@@ -208,3 +208,9 @@ def test_class_prints_once_in_a_terminal_only_with_once(run_cli, monkeypatch, tm
 def test_build_keeps_outputs_only_if_asked(options, call_of):
     call = call_of(authoring_build, "build_lesson_files", "build", "05", *options)
     assert call.kwargs["keep_outputs"] is bool(options)
+
+
+@pytest.mark.parametrize("options", [[], ["--no-wrong-answers"]])
+def test_build_tries_wrong_answers_unless_told_not_to(options, call_of):
+    call = call_of(authoring_build, "build_lesson_files", "build", "05", *options)
+    assert call.kwargs["wrong_answers"] is not bool(options)

@@ -333,6 +333,12 @@ def test_failed_check_suggests_resume_only_if_first_cells_imports_are_missing(
     assert ("`lab.resume()`" in repr(notebook.lab.check(exercise))) == imports_boto3
 
 
+def test_exercise_without_hints_offers_none(notebook: FakeNotebook, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(EXERCISE_INFO, "hints", 0)
+    assert "Exercise 99.1 has no hints." in repr(notebook.lab.hint("99.1"))
+    assert dict(notebook.lab.check("99.1").rows)["Hint"].startswith("This exercise has no hints. To see a")
+
+
 def test_hints_advance_and_check_points_to_solution_after_last_one(notebook: FakeNotebook) -> None:
     hints = [repr(notebook.lab.hint("99.1")) for _ in range(4)]
     assert ["nudge" in hints[0], "pointer" in hints[1], "nearly" in hints[2], "nearly" in hints[3]] == [

@@ -227,6 +227,7 @@ def test_known_wrong_answer_must_fail_with_its_mistake_and_is_worth_nothing(mist
     notebook = Notebook(verdict, **state)
     result = grade(notebook, kind=items.WrongAnswerItem, mistake=mistake, wrong=wrong)
     assert (result["raised"] and result["exception"].verdict.name) == problem
+    assert bool(result["note"]) == bool(problem)
     assert (result["points"], result["of"], result["cells"]) == (0, 0, state.get("failing", []))
     assert (result["kind"], "undo" in notebook.steps) == (
         "wrong" if wrong.undo else items.UNTOUCHED,

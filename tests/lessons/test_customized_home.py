@@ -47,7 +47,7 @@ def nbconvert(home: CustomizedHome, path: Path, *options: str) -> notebooks.Note
 
 @pytest.mark.parametrize("lesson", ["18"])
 def test_solved_lesson_passes_in_users_own_jupyter(home: CustomizedHome, solved: Path) -> None:
-    assert find_failed_checks(nbconvert(home, solved)) == []
+    assert find_failed_checks(nbconvert(home, solved)) == {}
 
 
 @pytest.mark.parametrize("lesson", [IN_CI])

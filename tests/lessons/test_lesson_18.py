@@ -102,7 +102,7 @@ def test_alternative_answers_pass_and_print_expected_mysql_output() -> None:
         if notebooks.cell_mark(cell).get("role") == "answer":
             cell.source = ALTERNATIVE_ANSWERS[notebooks.cell_mark(cell)["exercise"]]
     text = run_notebook(notebook)
-    assert find_failed_checks(notebook) == []
+    assert find_failed_checks(notebook) == {}
     for pattern in (
         "can't log in with the password",
         *(r"ERROR 3159", r"ERROR 1227 \S+ at line 1:", "MEMORY is disabled"),

@@ -83,19 +83,22 @@ def test_wrong_answers_fail_with_their_own_mistakes(
         shared = SharedResources(shared.templates)
     results = grade_lesson(lesson, plugins=(recorder, resource_names), prove=True, shared=shared)
     assert_full_points(lesson, results)
+    assert [result.note for result in results if result.kind != "exercise" and result.note] == []
     assert [
         (result.item, result.name, result.seen)
         for result in results
-        if result.kind == "untouched" and (result.passed or result.name in GRADER_FAILURES)
+        if result.kind == "untouched" and result.name in GRADER_FAILURES
     ] == []
     wrong = {result.item: result for result in results if result.kind == "wrong"}
     assert [
         (result.item, result.name, result.seen, result.cells)
         for exercise in LESSONS[lesson].exercises.values()
         for name, answer in exercise.wrong.items()
-        if (result := wrong[f"{exercise.id} wrong: {name}"]).name != name
         # While a security group blocks a database, each card also says which rule is missing.
-        or result.explanation.partition(" No inbound rule of security group ")[0] != answer.explanation
+        if (result := wrong[f"{exercise.id} wrong: {name}"]).explanation.partition(
+            " No inbound rule of security group "
+        )[0]
+        != answer.explanation
     ] == []
     names = set((tmp_path / "names.txt").read_text(encoding="utf-8").splitlines())
     assert names

@@ -104,7 +104,7 @@ def course(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CoursePaths]:
     (places.checks / "lesson_98.py").write_text(CHECKS)
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv(COURSE_ENV_VAR, str(root))
-        result = run_aurora_lab("build")
+        result = run_aurora_lab("build", "--no-wrong-answers")
         assert result.returncode == 0, result.stderr
         yield places
 

@@ -17,14 +17,18 @@ from aurora_lab.course.places import CourseError, CoursePaths, find_places
 @click.option(
     "--keep-outputs",
     is_flag=True,
-    help="Don't execute solved notebooks whose code is unchanged.",
+    help="Run nothing for a lesson whose code is unchanged.",
 )
+@click.option("--no-wrong-answers", is_flag=True, help="Don't try unanswered cells and known wrong answers.")
 @click.option("--film", is_flag=True, help="Only record the README's animation of a failover.")
-def build_command(lessons: tuple[str, ...], check: bool, keep_outputs: bool, film: bool) -> None:
+def build_command(
+    lessons: tuple[str, ...], check: bool, keep_outputs: bool, no_wrong_answers: bool, film: bool
+) -> None:
     """Build lessons/NN_slug.ipynb and solutions/NN_slug.ipynb from solutions/NN_slug.py.
 
-    LESSON is a number (default: all lessons). The solved notebook is executed in a temporary region. The workshop
-    agendas and the README's links are updated, too.
+    LESSON is a number (default: all lessons). The solved notebook is executed in a temporary region. Then the checks
+    are tried on the wrong answers, and on the previous edition's solution. The workshop agendas and the README's links
+    are updated, too.
     """
     from aurora_lab.authoring.build import build_lesson_files
     from aurora_lab.authoring.generated_blocks import update_generated_blocks
@@ -41,8 +45,10 @@ def build_command(lessons: tuple[str, ...], check: bool, keep_outputs: bool, fil
     for number in _resolve_lesson_numbers(paths, lessons):
         click.echo(f"Lesson {number}: {'checking' if check else 'building'} ...", err=True)
         try:
-            problems += build_lesson_files(paths, number, check=check, keep_outputs=keep_outputs)
-        except SourceError as error:
+            problems += build_lesson_files(
+                paths, number, check=check, keep_outputs=keep_outputs, wrong_answers=not no_wrong_answers
+            )
+        except (CourseError, SourceError) as error:
             problems.append(str(error))
     try:
         problems = problems or list(update_generated_blocks(paths, check=check))

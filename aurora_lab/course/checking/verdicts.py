@@ -71,7 +71,7 @@ def run_check(exercise: Exercise, region: Any, evidence: Evidence) -> Verdict:
         )
 
     try:
-        passed = _check_with_retries(lambda: exercise.check(view, evidence), view)
+        seen = _check_with_retries(lambda: exercise.check(view, evidence), view).seen
     except Mistake as mistake:
         problems = view.diagnose("problems") if mistake.name == NOT_AVAILABLE else ""
         diagnosis = f"{problems} {view.diagnose('security_group_problems')}".strip()
@@ -99,7 +99,7 @@ def run_check(exercise: Exercise, region: Any, evidence: Evidence) -> Verdict:
             "A check that runs without crashing.",
             "This is not your mistake. Run the check again; if it fails again, report this message.",
         )
-    return Verdict(exercise.id, True, "", passed.seen)
+    return Verdict(exercise.id, True, "", seen)
 
 
 def _check_with_retries(check: Callable[[], Passed], view: TrackingView) -> Passed:

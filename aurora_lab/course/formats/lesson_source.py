@@ -21,7 +21,7 @@ import hashlib
 import re
 from collections import Counter
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import accumulate
 from pathlib import Path
 from typing import Any
@@ -31,6 +31,7 @@ from aurora_lab.course.formats import light_schema  # noqa: F401 - must precede 
 # isort: split
 
 import jupytext  # type: ignore[import-untyped]
+import yaml
 
 ANSWER_PROMPT = "# Your answer goes here."
 SOLUTION_BEGIN = "### BEGIN SOLUTION"
@@ -46,6 +47,7 @@ INSTRUCTOR = "instructor"
 EXPLANATION = "explanation"
 LEAD_IN = "lead-in"
 RESULT = "result"
+_CELL_MARKER = re.compile(r"\s*#\s*%%+(?:\s|$)")
 _TARGET = r"[A-Za-z_][\w.]*(?:\[[^]]*\])?"
 _DEFINITION = re.compile(rf"def (\w+)|((?:{_TARGET}(?:, | = ))*{_TARGET}) = ")
 _PLACEHOLDER_TO_FILL = re.compile(r"^[^\"'(\[{]*\w(?:,| =) \w.* = |= (?:\[\]|\{\})")
@@ -66,7 +68,7 @@ class FrontMatter:
     minutes: int
     objectives: tuple[str, ...]
     when_late: str
-    """Advice on what to skip if time is short."""
+    """Advice on what to skip if time is short, or ""."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,6 +86,8 @@ class SourceCell:
     tags: tuple[str, ...] = ()
     explains: str = ""
     """The id of the exercise that an explanation belongs to."""
+    location: str = field(default="", compare=False)
+    """`FILE:LINE` of the cell's marker."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,40 +96,65 @@ class LessonSource:
     front_matter: FrontMatter
     cells: tuple[SourceCell, ...]
 
+    def picture_path(self, cell: SourceCell) -> Path:
+        return self.path.parent / "pictures" / cell.picture
+
 
 def read_source(path: Path) -> LessonSource:
     """Parse a lesson's source file. Raise SourceError if it is unreadable or invalid."""
+    source, problems = parse_source(path)
+    if problems:
+        raise SourceError("\n".join(problems))
+    return source
+
+
+def parse_source(path: Path) -> tuple[LessonSource, list[str]]:
+    """Return as much of a source as can be parsed, and its problems. Raise SourceError if it is unreadable."""
     try:
-        notebook = jupytext.read(path, fmt="py:percent")
-    except (OSError, ValueError) as error:
+        text = path.read_text(encoding="utf-8-sig")
+        notebook = jupytext.reads(text, fmt="py:percent")
+    except (OSError, ValueError, TypeError, yaml.YAMLError) as error:
         raise SourceError(f"{path} cannot be read: {error}") from error
-    front_matter = _parse_front_matter(path, notebook.metadata.get("aurora_lab"))
-    return LessonSource(path, front_matter, tuple(_parse_cells(path, front_matter, notebook.cells)))
-
-
-def _parse_front_matter(path: Path, metadata: Any) -> FrontMatter:
+    problems = []
     try:
-        return FrontMatter(
-            lesson=str(metadata["lesson"]),
-            title=str(metadata["title"]),
-            minutes=int(metadata["minutes"]),
-            objectives=tuple(str(item) for item in metadata["objectives"]),
-            when_late=str(metadata["when_late"]),
-        )
+        front_matter = _parse_front_matter(notebook.metadata["aurora_lab"])
     except (KeyError, TypeError, ValueError) as error:
-        raise SourceError(
-            f"{path}: the front matter needs jupyter: aurora_lab: with lesson, title, minutes, objectives "
-            f"and when_late ({error})."
-        ) from error
+        problems.append(
+            f"{path}:1: the front matter needs jupyter: aurora_lab: with lesson, title and a number of minutes. "
+            f"It may have a list of objectives, and when_late ({error})."
+        )
+        front_matter = FrontMatter(path.name[:2], "", 0, (), "")
+    # Text above the first marker is a cell, too, so count from the end.
+    markers = [number for number, line in enumerate(text.split("\n"), 1) if _CELL_MARKER.match(line)]
+    cells = [(f"{path}:{markers.pop() if markers else 1}", cell) for cell in reversed(notebook.cells)]
+    return LessonSource(
+        path, front_matter, tuple(_parse_cells(front_matter, cells[::-1], problems))
+    ), problems
 
 
-def _parse_cells(path: Path, front_matter: FrontMatter, cells: list[Any]) -> Iterator[SourceCell]:
+def _parse_front_matter(metadata: Any) -> FrontMatter:
+    if unknown := set(metadata) - set(FrontMatter.__annotations__):
+        raise ValueError(f"{unknown.pop()!r} is none of these")
+    objectives = dict(metadata).get("objectives") or []
+    if not (isinstance(objectives, list) and all(isinstance(item, str) for item in objectives)):
+        raise TypeError("an objective with a colon needs quotes, and each needs a dash")
+    return FrontMatter(
+        lesson=str(metadata["lesson"]),
+        title=str(metadata["title"]),
+        minutes=int(metadata["minutes"]),
+        objectives=tuple(objectives),
+        when_late=str(metadata.get("when_late") or ""),
+    )
+
+
+def _parse_cells(
+    front_matter: FrontMatter, cells: list[tuple[str, Any]], problems: list[str]
+) -> Iterator[SourceCell]:
     id_counts: Counter[str] = Counter()
-    for number, cell in enumerate(cells):
-        location = f"{path}, cell {number + 1}"
+    for location, cell in cells:
         markers = {name: str(cell.metadata[name]) for name in ROLE_BY_MARKER if name in cell.metadata}
         if len(markers) > 1:
-            raise SourceError(f"{location}: a cell can have only one of the markers {', '.join(markers)}.")
+            problems.append(f"{location}: a cell can have only one of the markers {', '.join(markers)}.")
         tags = tuple(cell.metadata.get("tags", ()))
         marker, exercise = next(iter(markers.items()), ("", ""))
         explains = str(cell.metadata.get("explains", ""))
@@ -135,16 +164,18 @@ def _parse_cells(path: Path, front_matter: FrontMatter, cells: list[Any]) -> Ite
         if explains and (
             cell.cell_type != "markdown" or not id_counts[f"check-{explains.replace('.', '-')}"]
         ):
-            raise SourceError(
+            problems.append(
                 f"{location}: an explanation must be a Markdown cell below the check of {explains}."
             )
         if exercise and not re.fullmatch(rf"{re.escape(front_matter.lesson)}\.\d+", exercise):
-            raise SourceError(f"{location}: {exercise!r} is not an exercise of lesson {front_matter.lesson}.")
+            problems.append(f"{location}: {exercise!r} is not an exercise of lesson {front_matter.lesson}.")
         if role == INSTRUCTOR and cell.cell_type != "markdown":
-            raise SourceError(f"{location}: notes for instructors must be in a Markdown cell.")
+            problems.append(f"{location}: notes for instructors must be in a Markdown cell.")
         text = HELD_BY.sub("", _uncomment_file(cell.source))
         if role in LEARNER_ROLES and not has_solution(text):
-            raise SourceError(f"{location}: the {role} of {exercise} has no solution between its markers.")
+            problems.append(
+                f"{location}: the {role} of {exercise} has no solution between `{SOLUTION_BEGIN}` and `{SOLUTION_END}`."
+            )
         name = f"{role}-{exercise.replace('.', '-')}" if exercise else _cell_id_from_hash(text)
         id_counts[name] += 1
         yield SourceCell(
@@ -156,6 +187,7 @@ def _parse_cells(path: Path, front_matter: FrontMatter, cells: list[Any]) -> Ite
             picture=str(cell.metadata.get("picture", "")),
             tags=tags,
             explains=explains,
+            location=location,
         )
 
 

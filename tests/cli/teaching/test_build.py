@@ -41,7 +41,10 @@ def test_build_takes_numbers_and_file_names_and_then_updates_the_pages(run_cli, 
     lessons, pages = fake("build.build_lesson_files"), fake("generated_blocks.update_generated_blocks")
     result = run_cli("build", "5", "07_auto_scaling", option)
     assert (result.exit_code, result.stderr) == (0, f"Lesson 05: {verb} ...\nLesson 07: {verb} ...\n")
-    assert lessons == [(number, ("check", check), ("keep_outputs", not check)) for number in ("05", "07")]
+    assert lessons == [
+        (number, ("check", check), ("keep_outputs", not check), ("wrong_answers", True))
+        for number in ("05", "07")
+    ]
     assert pages == [(("check", check),)]
 
 
@@ -50,6 +53,7 @@ def test_build_takes_numbers_and_file_names_and_then_updates_the_pages(run_cli, 
     [
         (["It differs."], ["A page."], "It differs.\nIt differs."),
         (SourceError("No title."), [], "No title.\nNo title."),
+        (CourseError("No region."), [], "No region.\nNo region."),
         ([], ["A page.", "Another."], "A page.\nAnother."),
         ([], SourceError("No block."), "No block."),
     ],
