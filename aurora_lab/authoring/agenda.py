@@ -6,25 +6,22 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from aurora_lab.authoring.outline import read_steps
+from aurora_lab.common.wording import escape_markdown
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats.lesson_source import read_source
-from aurora_lab.course.learning_paths import ALTERNATIVE_LESSONS, FIRST_PATH, LEARNING_PATHS, LearningPath
+from aurora_lab.course.learning_paths import LearningPath
 from aurora_lab.course.places import CoursePaths
 
 DEFAULT_START = 9 * 60
 """In minutes since midnight."""
-MINUTES_BY_PATH = {"half-day": 4 * 60, "day": 8 * 60}
-CORE_LESSONS = (*FIRST_PATH.lessons, *ALTERNATIVE_LESSONS.values())
-"""These stay on an agenda even if it then runs over."""
 WELCOME_MINUTES = 10
 MIN_CLOSING_MINUTES = 10
 BREAK_MINUTES = 10
 LUNCH_MINUTES = 45
 BREAK_AFTER_MINUTES = 65
 LUNCH_AFTER_MINUTES = 3 * 60 + 30
+MAX_MINUTES_WITHOUT_LUNCH = 5 * 60
 MIN_TALK_MINUTES = 5
-TALK_MINUTES_BY_LESSON = {"01": 10, "02": 10, "03": 10}
-"""These lessons get longer talks, because they explain the ideas that the other lessons apply."""
 SLOT_UNIT_MINUTES = 5
 MAX_EXERCISE_SHARE = 0.9
 """If a lesson's exercises take more of its time, the agenda skips those that the lesson can do without."""
@@ -33,6 +30,7 @@ MAX_EXERCISE_SHARE = 0.9
 @dataclass(frozen=True, slots=True)
 class Slot:
     title: str
+    """Markdown."""
     minutes: int
     talk_minutes: int = 0
     """The part that is left for slides and discussion."""
@@ -74,29 +72,32 @@ class Agenda:
         return "\n".join(f"| {' | '.join(row if with_talk else row[:2])} |" for row in rows)
 
 
-def find_workshop(numbers: Sequence[str], path: LearningPath | None) -> LearningPath | None:
+def find_workshop(
+    paths: CoursePaths, numbers: Sequence[str], path: LearningPath | None
+) -> LearningPath | None:
     """Return `path`, or else the learning path with exactly these lessons. Return None if it has no agenda.
 
     A chosen alternative, such as lesson 19, takes the place of the path's own lesson.
     """
-    swaps = {usual: other for usual, other in ALTERNATIVE_LESSONS.items() if other in numbers}
-    for candidate in [path] if path else LEARNING_PATHS.values():
-        lessons = tuple(swaps.get(number, number) for number in candidate.lessons)
-        if candidate.id in MINUTES_BY_PATH and (path or set(lessons) == set(numbers)):
+    for candidate in [path] if path else paths.course.paths.values():
+        swaps = {usual: other for usual, other in candidate.alternatives.items() if other in numbers}
+        lessons = tuple(swaps.get(number, number) for number in candidate.lessons or paths.lesson_numbers())
+        if candidate.agenda and (path or set(lessons) == set(numbers)):
             return replace(candidate, lessons=lessons)
     return None
 
 
 def plan_agenda(paths: CoursePaths, path: LearningPath, unit: int = SLOT_UNIT_MINUTES) -> Agenda:
-    """Plan one of the paths in `MINUTES_BY_PATH`. Raise CourseError or SourceError.
+    """Plan a path that has an agenda. Raise CourseError or SourceError.
 
     The lessons' minutes are rounded up to multiples of `unit`, unless the agenda would then run over.
     """
-    end = MINUTES_BY_PATH[path.id]
+    assert path.agenda
+    end = path.agenda.minutes
     slots = [Slot("Welcome and sign-in", WELCOME_MINUTES, WELCOME_MINUTES)]
     now = WELCOME_MINUTES
     last_pause = 0
-    needs_lunch = path.id != FIRST_PATH.id
+    needs_lunch = end > MAX_MINUTES_WITHOUT_LUNCH
     lessons = [plan_lesson(paths, number, unit) for number in path.lessons]
     while lessons:
         pause = []
@@ -106,7 +107,10 @@ def plan_agenda(paths: CoursePaths, path: LearningPath, unit: int = SLOT_UNIT_MI
         elif now - last_pause >= BREAK_AFTER_MINUTES:
             pause = [Slot("Break", BREAK_MINUTES)]
         start = now + sum(slot.minutes for slot in pause)
-        if start + lessons[0].minutes + MIN_CLOSING_MINUTES > end and lessons[0].lesson not in CORE_LESSONS:
+        if (
+            start + lessons[0].minutes + MIN_CLOSING_MINUTES > end
+            and lessons[0].lesson in path.agenda.optional
+        ):
             break
         if pause:
             last_pause = start
@@ -129,9 +133,12 @@ def plan_lesson(paths: CoursePaths, number: str, unit: int = SLOT_UNIT_MINUTES) 
         first_sentence = front.when_late.partition(". ")[0]
         skipped = tuple(name for name in re.findall(r"\d\d\.\d+", first_sentence) if name in minutes)
     exercise_minutes = sum(value for name, value in minutes.items() if name not in skipped)
-    needed = exercise_minutes + TALK_MINUTES_BY_LESSON.get(number, MIN_TALK_MINUTES)
+    talk_minutes = {**paths.owner(number).course.talk_minutes, **paths.course.talk_minutes}
+    needed = exercise_minutes + talk_minutes.get(number, MIN_TALK_MINUTES)
     total = math.ceil(needed / unit) * unit
-    return Slot(f"Lesson {number}: {front.title}", total, total - exercise_minutes, skipped, number)
+    return Slot(
+        f"Lesson {number}: {escape_markdown(front.title)}", total, total - exercise_minutes, skipped, number
+    )
 
 
 def format_clock(minutes: int) -> str:

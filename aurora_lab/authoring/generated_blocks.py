@@ -3,9 +3,8 @@
 import re
 from collections.abc import Iterator
 
-from aurora_lab.authoring.agenda import MINUTES_BY_PATH, plan_agenda
+from aurora_lab.authoring.agenda import find_workshop, plan_agenda
 from aurora_lab.authoring.publishing import format_launch_links, read_repository_url
-from aurora_lab.course.learning_paths import LEARNING_PATHS
 from aurora_lab.course.places import CoursePaths
 
 PAGES = ("README.md", "docs/index.md", "docs/instructors/teaching.md")
@@ -17,10 +16,12 @@ def update_generated_blocks(paths: CoursePaths, *, check: bool) -> Iterator[str]
 
     def generate(block: re.Match[str]) -> str:
         name = block[1]
-        if name in MINUTES_BY_PATH:
-            text = plan_agenda(paths, LEARNING_PATHS[name]).to_markdown()
-        else:
+        if (path := paths.course.paths.get(name)) and (workshop := find_workshop(paths, (), path)):
+            text = plan_agenda(paths, workshop).to_markdown()
+        elif name == "links":
             text = format_launch_links(read_repository_url(paths.root))
+        else:  # It isn't ours to fill.
+            return block[0]
         # Without blank lines, Markdown would take the text for a part of the comment.
         return (
             f"<!-- {name} -->\n\n{text}\n\n<!-- /{name} -->" if text else f"<!-- {name} -->\n<!-- /{name} -->"

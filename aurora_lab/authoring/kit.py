@@ -22,10 +22,12 @@ from aurora_lab.authoring.outline import (
     strip_citations,
 )
 from aurora_lab.common.type_aliases import LineWriter
+from aurora_lab.common.wording import escape_markdown
+from aurora_lab.course.course_file import Course
 from aurora_lab.course.exercises import Lesson, load_lesson
 from aurora_lab.course.formats.lesson_source import INSTRUCTOR, LessonSource, read_source
 from aurora_lab.course.learner_files import is_lab_file
-from aurora_lab.course.learning_paths import FIRST_PATH, LearningPath
+from aurora_lab.course.learning_paths import LearningPath
 from aurora_lab.course.places import CourseError, CoursePaths
 from aurora_lab.course.views.failover_player import PLAYER_CSS_FILE
 
@@ -44,7 +46,7 @@ WELCOME_SLIDES = (
 
 1. Open the address that you were given, and choose a name that nobody else has.
    On your own laptop, run `uv run aurora-lab` instead.
-2. Open lesson 00.
+2. Open lesson {first}.
 3. Click the first code cell, and press **Shift-Enter**.
 
 If it fails, raise your hand.""",
@@ -55,29 +57,6 @@ If it fails, raise your hand.""",
 3. **Check** your answer. The check looks at what the database did.
 
 Stuck? Press **Show a hint** on the failed card. Done early? Open a section called "Optional".""",
-)
-CLOSING_SLIDES = (
-    """## Five things to remember
-
-1. The data is in the volume, six times, and outlives any instance.
-2. A promoted RDS read replica can lose confirmed orders. A promoted Aurora reader doesn't.
-3. If you need no readers, RDS is often the better choice.
-4. A reader refuses writes, and can return a stale row.
-5. Aurora moves the endpoint. Your program has to reconnect and retry.""",
-    """## What will you check at work?
-
-- Do your programs write through the cluster endpoint?
-- Is there a reader, or a standby, in another AZ?
-- Which pages read from a reader right after a write?
-- What does your program do when its connection breaks?
-
-Choose one, and tell your neighbor how you will find out.""",
-    """## Take it with you
-
-- **Your notebooks.** If you worked on our server, download them now.
-- **The cheat sheet,** with the commands to use at work.
-- **The failover drill,** which tests your own program: `aurora-lab drill`.
-- **The other lessons.** The home page suggests the next one.""",
 )
 
 
@@ -98,24 +77,24 @@ def write_kit(
     rows = ["# Workshop kit", ""]
     skipped: set[str] = set()
     agenda = None
-    if workshop := find_workshop(numbers, path):
+    if workshop := find_workshop(paths, numbers, path):
         agenda = plan_agenda(paths, workshop)
         if agenda.overrun_minutes:
             warn(f"The agenda runs {agenda.overrun_minutes} min over. Shorten a lesson, or end later.")
         start = DEFAULT_START if start is None else start
         skipped = {name for slot in agenda.slots for name in slot.skipped}
-        closing = _join_slides(map(_render_markdown, CLOSING_SLIDES))
+        closing = _join_slides(
+            map(_render_markdown, paths.course.closing_slides or [_format_closing(workshop)])
+        )
         pages["welcome_slides.html"] = _render_page(
-            "slides.html", "Welcome", _render_welcome(workshop, agenda, start)
+            "slides.html", "Welcome", _render_welcome(paths.course, workshop, agenda, start)
         )
         pages["closing_slides.html"] = _render_page("slides.html", "Closing", closing)
         links = "There are slides for the [welcome](welcome_slides.html) and for the [closing](closing_slides.html)."
         rows += [agenda.to_markdown(start), "", links, ""]
     elif start is not None:
-        raise CourseError(
-            "A start time needs an agenda. Name the path half-day or day, or leave the time out."
-        )
-    cheat_sheet = PAGE_LINK.sub(r"\1", (paths.root / CHEAT_SHEET).read_text(encoding="utf-8"))
+        raise CourseError("A start time needs an agenda. Name a path that has one, or leave the time out.")
+    cheat_sheet = PAGE_LINK.sub(r"\1", paths.find_file(CHEAT_SHEET).read_text(encoding="utf-8"))
     pages["cheat_sheet.html"] = _render_page("notes.html", "Aurora cheat sheet", MARKDOWN.render(cheat_sheet))
     rows += [
         "Print the notes for yourself, and the [cheat sheet](cheat_sheet.html) for each participant.",
@@ -139,9 +118,8 @@ def write_kit(
             "slides.html", title, render_slides(source, lesson, skipped)
         )
         pages[f"{number}_notes.html"] = _render_page("notes.html", f"{title}: notes", notes)
-        rows.append(
-            f"| {title} | [slides]({number}_slides.html) | [notes, with the answers]({number}_notes.html) |"
-        )
+        links = f"[slides]({number}_slides.html) | [notes, with the answers]({number}_notes.html)"
+        rows.append(f"| {escape_markdown(title)} | {links} |")
     pages["index.html"] = _render_page("notes.html", "Workshop kit", MARKDOWN.render("\n".join(rows)))
     existing = (name for name in pages if os.path.lexists(folder / name))
     if foreign := [name for name in existing if not is_lab_file(folder / name, _is_kit_page)]:
@@ -166,12 +144,20 @@ def _join_slides(slides: Iterable[str]) -> str:
     return "\n".join(f"<section><div>{slide}</div></section>" for slide in slides)
 
 
-def _render_welcome(path: LearningPath, agenda: Agenda, start: int) -> str:
-    title = f"<p class=label>{path.title}</p><h1>Learn Amazon Aurora, hands on</h1>"
-    outcomes = dict.fromkeys((FIRST_PATH.outcome, path.outcome))
-    title += _render_markdown(f"You learn to {', and '.join(outcomes)}.")
+def _render_welcome(course: Course, path: LearningPath, agenda: Agenda, start: int) -> str:
+    title = f"<p class=label>{escape(path.title)}</p><h1>{escape(course.title)}</h1>"
+    earlier = (other.outcome for other in course.paths.values() if other.continues_with == path.id)
+    if path.outcome:
+        title += f"<p>You learn to {escape(', and '.join(filter(None, (*earlier, path.outcome))))}.</p>"
     schedule = f"## Agenda\n\n{agenda.to_markdown(start, with_talk=False)}"
-    return _join_slides([title, *map(_render_markdown, (schedule, *WELCOME_SLIDES))])
+    slides = (slide.format(first=path.lessons[0]) for slide in WELCOME_SLIDES)
+    return _join_slides([title, *map(_render_markdown, (schedule, *slides))])
+
+
+def _format_closing(path: LearningPath) -> str:
+    """Return the slide for a course that has no closing slides."""
+    skills = "".join(f"- You can now {escape_markdown(skill)}.\n" for skill in path.skills)
+    return f"## Take it with you\n\n{skills}- If you worked on our server, download your notebooks now."
 
 
 def _slides(source: LessonSource, lesson: Lesson, skipped: Collection[str]) -> Iterator[str]:

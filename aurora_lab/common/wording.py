@@ -1,5 +1,6 @@
 """Phrases that messages share."""
 
+import re
 from collections.abc import Sequence
 
 
@@ -11,3 +12,8 @@ def pluralize(count: int, noun: str) -> str:
 def join_names(names: Sequence[str], last: str = " and ") -> str:
     """Return "a", "a and b" or "a, b and c"."""
     return last.join(filter(None, [", ".join(names[:-1]), *names[-1:]]))
+
+
+def escape_markdown(text: str) -> str:
+    """Keep a line of text from being read as Markdown, HTML or a formula, also in a table or a link."""
+    return re.sub(r"[\\*_\[\]<>&$|`~#\n]", lambda match: f"&#{ord(match[0])};", text)

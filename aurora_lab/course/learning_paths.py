@@ -1,111 +1,81 @@
-"""The paths through the course that the home page offers, by how much time a learner has."""
+"""A path through a course, as `[paths.ID]` in its course file describes it. See `course_file.py` for `Annotated`."""
 
-from collections.abc import Collection
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Annotated, Protocol
 
-from aurora_lab.course.places import Catalog, CatalogEntry
+LessonNumber = Annotated[str, r"[0-9]{2}", 'a lesson\'s number in quotes, such as "05"']
+Title = Annotated[str, r"\S.*", "one line of text"]
 
-ALTERNATIVE_LESSONS = {"05": "19"}
-"""On a short path, the hands-on lesson can be taken with psql or in the console."""
+
+class _Lesson(Protocol):
+    """What a path needs of a `CatalogEntry`, whose module imports this one."""
+
+    @property
+    def number(self) -> str: ...
+
+    def rank_progress(self, solved: Collection[str]) -> tuple[bool, int]: ...
 
 
 @dataclass(frozen=True, slots=True)
 class Figure:
     """A number that the learner has measured, and that an exercise's check has read from `variable`."""
 
-    exercise: str
+    exercise: Annotated[str, r"\d\d\.\d+", 'an exercise in quotes, such as "05.1"']
     variable: str
-    format: str
-    caption: str
+    format: Annotated[str, r"[^{}]*\{:,?\.\d[f%]\}[^{}]*", 'a format such as "{:.1f} s"']
+    caption: Title
+
+
+@dataclass(frozen=True, slots=True)
+class PassRule:
+    """What somebody needs to be ready."""
+
+    percent: Annotated[int, r"[1-9]\d?|100", "a whole number from 1 to 100"]
+    """Of the points, in each of the path's lessons."""
+    on_call: Annotated[int, "[0-5]", "a number of a night's incidents, from 0 to 5"] = 0
+    """How many incidents of a night on call must be solved. With 0, no night is needed."""
+
+
+@dataclass(frozen=True, slots=True)
+class AgendaSettings:
+    minutes: Annotated[int, r"[1-9]\d\d?", "a whole number of minutes, from 10 to 999"]
+    optional: Sequence[LessonNumber] = ()
+    """From the first of these that doesn't fit, the lessons are homework. For any other, the agenda runs over."""
 
 
 @dataclass(frozen=True, slots=True)
 class LearningPath:
     id: str
     """Stored in the progress file, so it never changes."""
-    title: str
-    outcome: str
+    title: Title
+    outcome: str = ""
     """Completes "You learn to"."""
-    lessons: tuple[str, ...]
-    """The lessons' numbers, in the order to take them."""
-    has_all_lessons: bool = False
-    """If true, the path is the whole course, by number."""
-
+    lessons: Sequence[LessonNumber] = ()
+    """In the order to take them. Without any, the path is the whole course, by number."""
+    alternatives: Mapping[LessonNumber, LessonNumber] = field(default_factory=dict, hash=False)
+    """For a lesson of the path, the one that can be taken instead."""
+    agenda: AgendaSettings | None = None
+    pass_rule: PassRule | None = None
     continues_with: str = ""
     """The id of the path to offer at this one's end."""
-    skills: tuple[str, ...] = ()
+    skills: Sequence[Title] = ()
     """The skills that the path's closing page lists. Each completes the sentence "You can now"."""
-    figures: tuple[Figure, ...] = ()
+    figures: Sequence[Figure] = ()
 
-    def select(self, catalog: Catalog, solved: Collection[str] = ()) -> list[CatalogEntry]:
+    @property
+    def has_all_lessons(self) -> bool:
+        return not self.lessons
+
+    @property
+    def has_closing_page(self) -> bool:
+        return any((self.lessons, self.continues_with, self.skills, self.figures))
+
+    def select[Entry: _Lesson](self, catalog: Iterable[Entry], solved: Collection[str] = ()) -> list[Entry]:
         """Return this path's lessons in order. Of two alternatives, take the one that the learner is further in."""
-        if self.has_all_lessons:
-            return list(catalog)
         by_number = {entry.number: entry for entry in catalog}
-
-        def progress(entry: CatalogEntry) -> tuple[bool, int]:
-            return not entry.unsolved_required(solved), sum(name in solved for name in entry.exercises)
-
         steps = (
-            [by_number[choice] for choice in (number, ALTERNATIVE_LESSONS.get(number)) if choice in by_number]
-            for number in self.lessons
+            [by_number[choice] for choice in (number, self.alternatives.get(number)) if choice in by_number]
+            for number in self.lessons or by_number
         )
-        return [max(choices, key=progress) for choices in steps if choices]
-
-
-FIRST_PATH = LearningPath(
-    "half-day",
-    "Half a day",
-    "choose between Aurora and RDS, build a cluster, and make a program survive a failover",
-    ("00", "01", "02", "03", "05"),
-    continues_with="day",
-    skills=(
-        "explain why Aurora keeps your data when an instance fails",
-        "choose between Aurora and RDS for an application",
-        "build a cluster, and pick the right endpoint for each query",
-        "write a program that survives a failover, and stores each order once",
-    ),
-    figures=(
-        Figure("01.1", "wait", "{:.1f} s", "of downtime when you crashed an instance in the lab"),
-        Figure("02.4", "rds_lost", "{:.0f}", "orders lost by promoting the RDS replica"),
-        Figure("02.4", "aurora_lost", "{:.0f}", "orders lost by Aurora in the same outage"),
-    ),
-)
-LEARNING_PATHS = {
-    path.id: path
-    for path in (
-        FIRST_PATH,
-        LearningPath(
-            "day",
-            "A day",
-            "also use Serverless v2 and auto scaling, shorten a failover, and estimate the bill",
-            (*FIRST_PATH.lessons, "06", "07", "08", "09"),
-            continues_with="four-weeks",
-            skills=(
-                "choose between Aurora and RDS, and between serverless and provisioned instances",
-                "add readers automatically, and get your connections to use them",
-                "shorten a failover, and make a program survive it",
-                "estimate a cluster's bill",
-            ),
-            figures=(
-                *FIRST_PATH.figures[:1],
-                Figure(
-                    "06.10",
-                    "serverless",
-                    "${:,.0f}",
-                    "a month for the load that you priced, on Serverless v2",
-                ),
-                Figure(
-                    "06.10", "provisioned", "${:,.0f}", "a month for the same load, on provisioned instances"
-                ),
-            ),
-        ),
-        LearningPath(
-            "four-weeks",
-            "Four weeks",
-            "also handle backups, upgrades and incidents",
-            (),
-            has_all_lessons=True,
-        ),
-    )
-}
+        return [max(choices, key=lambda entry: entry.rank_progress(solved)) for choices in steps if choices]

@@ -1,19 +1,30 @@
-"""Locates the course's files, in a checkout or in the installed package, and lists the lessons."""
+"""Locates the course's files, and lists the lessons.
+
+The *built-in* course is ours, in a checkout or in the installed package. Any other course is a folder with its own
+lessons, and its `course.toml` may take some of ours. Those stay where they are: see `CoursePaths.owner`.
+"""
 
 import json
 import os
 import re
+import sys
 from collections.abc import Collection, Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from itertools import takewhile
 from pathlib import Path
 from urllib.parse import quote
 
 from aurora_lab.common.type_aliases import Document
+lazy from aurora_lab.course.course_file import Course, parse_course
 
 COURSE_ENV_VAR = "AURORA_LAB_COURSE"
-"""Names another folder that holds `lessons`, `checks` and `solutions` (tests use it)."""
+"""Names the course's folder."""
+
+COURSE_FILE = "course.toml"
+
+RESERVED_NUMBERS = {"99": "the night on call"}
+"""See `shift/record.py`."""
 
 WORKSPACE_ENV_VAR = "AURORA_LAB_WORKSPACE"
 """Names the learner's folder of notebooks."""
@@ -37,13 +48,55 @@ class CourseError(Exception):
     """The course's files are missing or invalid. The message says which, and what to do."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class CoursePaths:
     """The folders and files of a course."""
 
     root: Path
     edition: str = ""
     """The archived edition that `editions.py` reads, or "" for the current one."""
+
+    @property
+    def course_file(self) -> Path:
+        """Ours is in `lessons/`, with which it is installed. A course may have none."""
+        return file if (file := self.root / COURSE_FILE).exists() else self.lessons / COURSE_FILE
+
+    @cached_property
+    def course(self) -> Course:
+        """Without a course file, this is ours, as far as the folder has the lessons. Raises CourseError."""
+        file, own = self.course_file, self._list_own_lessons()
+        try:
+            if not file.exists():
+                return parse_course(find_builtin_course().course_file.read_bytes()).narrow(own)
+            course, builtin = parse_course(file.read_bytes()), find_builtin_course()
+            course.validate(own, builtin._list_own_lessons() if course.builtin_lessons else ())
+        except UnicodeError as error:
+            raise CourseError(f"{file} isn't UTF-8. Save it with that encoding.") from error
+        except (OSError, ValueError) as error:
+            raise CourseError(f"{file}: {error}.") from error
+        return course
+
+    def _list_own_lessons(self) -> set[str]:
+        files = {
+            path.stem
+            for path in (*list_lesson_files(self.lessons), *list_lesson_files(self.solutions, ".py"))
+        }
+        numbers = {stem[:2]: stem for stem in sorted(files)} | RESERVED_NUMBERS
+        if clashes := files.difference(numbers.values()):
+            stem = min(clashes)
+            raise CourseError(
+                f"In {self.root}: {stem} has the same number as {numbers[stem[:2]]}. Give it another one, or delete "
+                "what is left of a renamed lesson from lessons/ and solutions/."
+            )
+        return {stem[:2] for stem in files}
+
+    def owner(self, lesson: str) -> CoursePaths:
+        """Return the course whose folders have this lesson. Raises CourseError."""
+        return find_builtin_course() if lesson in self.course.builtin_lessons else self
+
+    def find_file(self, name: str) -> Path:
+        """Return the course's file with this relative name, or else the built-in course's."""
+        return file if (file := self.root / name).exists() else find_builtin_course().root / name
 
     @property
     def lessons(self) -> Path:
@@ -56,12 +109,12 @@ class CoursePaths:
 
     @property
     def solutions(self) -> Path:
-        """The authored sources and the solved notebooks; in a checkout only."""
+        """The authored sources and the solved notebooks. Ours are installed only by `aurora-lab-solutions`."""
         return self.root / "solutions"
 
     @property
     def glossary(self) -> Path:
-        return self.root / "docs" / "learners" / "glossary.md"
+        return self.find_file("docs/learners/glossary.md")
 
     @property
     def is_retired(self) -> bool:
@@ -69,7 +122,7 @@ class CoursePaths:
         return self.edition in self.retired_editions()
 
     def retired_editions(self) -> list[str]:
-        file = self.lessons / EDITIONS_FOLDER / "retired.txt"
+        file = self.find_file(f"lessons/{EDITIONS_FOLDER}/retired.txt")
         return re.sub("#.*", "", file.read_text(encoding="utf-8")).split() if file.is_file() else []
 
     def shared_check_files(self) -> list[Path]:
@@ -78,15 +131,22 @@ class CoursePaths:
 
     def lesson_numbers(self) -> list[str]:
         """Return the numbers (`05`) of the lessons that have a source, in order."""
-        return sorted(path.name.partition("_")[0] for path in self.solutions.glob("[0-9][0-9]_*.py"))
+        taken = set(self.course.builtin_lessons).intersection(find_builtin_course().own_lesson_numbers())
+        return sorted([*taken, *self.own_lesson_numbers()])
+
+    def own_lesson_numbers(self) -> list[str]:
+        """Like `lesson_numbers`, without the lessons that are taken from the built-in course."""
+        return [path.name[:2] for path in list_lesson_files(self.solutions, ".py")]
 
     def source_path(self, lesson: str) -> Path:
         """Return the authored source of the lesson with this number (`05`). Raises CourseError."""
-        return _glob_single(self.solutions, f"{lesson}_*.py", f"lesson {lesson} has no source")
+        return _glob_single(self.owner(lesson).solutions, f"{lesson}_*.py", f"lesson {lesson} has no source")
 
     def notebook_path(self, lesson: str) -> Path:
         """Return the built notebook of the lesson with this number, in its current edition. Raises CourseError."""
-        return _glob_single(self.lessons, f"{lesson}_*.ipynb", f"lesson {lesson} has no notebook")
+        return _glob_single(
+            self.owner(lesson).lessons, f"{lesson}_*.ipynb", f"lesson {lesson} has no notebook"
+        )
 
     def solved_notebook_path(self, lesson: str) -> Path:
         """Return the current edition's notebook with the lesson's solutions. Raises CourseError."""
@@ -94,21 +154,30 @@ class CoursePaths:
 
     def checks_path(self, lesson: str) -> Path:
         """Return the folder or single file with a lesson's checks. Raises CourseError."""
-        folder = self.checks / f"lesson_{lesson}"
+        folder = self.owner(lesson).checks / f"lesson_{lesson}"
         if folder.is_dir():
             return folder
-        return _glob_single(self.checks, f"lesson_{lesson}.py", f"lesson {lesson} has no checks")
+        return _glob_single(folder.parent, f"lesson_{lesson}.py", f"lesson {lesson} has no checks")
 
     def check_files(self, lesson: str) -> list[Path]:
         """Return the files of this lesson's checks, without those that all lessons share."""
         patterns = f"lesson_{lesson}*.py", f"lesson_{lesson}/[!.]*.py"
-        return sorted(file for pattern in patterns for file in self.checks.glob(pattern))
+        return sorted(file for pattern in patterns for file in self.owner(lesson).checks.glob(pattern))
 
 
 def find_places() -> CoursePaths:
-    """Locate the course: in `$AURORA_LAB_COURSE`, the installed package, or the checkout. Raises CourseError."""
+    """Locate the course: in `$AURORA_LAB_COURSE`, in the running environment's project, or ours. Raises CourseError.
+
+    The working folder doesn't count here, since a kernel or a grader may run among a learner's files.
+    """
     if override := os.environ.get(COURSE_ENV_VAR):
         return CoursePaths(Path(override).expanduser().absolute())
+    project = Path(sys.prefix).parent
+    return CoursePaths(project) if (project / COURSE_FILE).is_file() else find_builtin_course()
+
+
+def find_builtin_course() -> CoursePaths:
+    """Locate our course, in the installed package or the checkout. Raises CourseError."""
     package = Path(__file__).resolve().parents[1]
     for root in (package / "_course", package.parent):
         if (root / "checks").is_dir() and (root / "lessons").is_dir():
@@ -117,6 +186,11 @@ def find_places() -> CoursePaths:
         f"The lessons are missing next to {package}. Reinstall aurora-lab, or point to their folder "
         f"with {COURSE_ENV_VAR}."
     )
+
+
+def list_lesson_files(folder: Path, suffix: str = ".ipynb") -> list[Path]:
+    """Return the files that are named like a lesson, in order."""
+    return sorted(path for path in folder.glob(f"*{suffix}") if re.fullmatch(r"\d\d_[\w-]+", path.stem))
 
 
 def _glob_single(folder: Path, pattern: str, error_message: str) -> Path:
@@ -166,6 +240,9 @@ class CatalogEntry:
         """Return the unsolved exercises that aren't optional."""
         return [exercise for exercise in self.unsolved(solved) if exercise not in self.optional_exercises]
 
+    def rank_progress(self, solved: Collection[str]) -> tuple[bool, int]:
+        return not self.unsolved_required(solved), sum(name in solved for name in self.exercises)
+
     def upcoming(self, solved: Collection[str]) -> list[str]:
         """Return the required exercises below the last solved one. The learner has skipped any unsolved ones above."""
         below = takewhile(lambda name: name not in solved, reversed(self.exercises))
@@ -177,11 +254,13 @@ Catalog = Sequence[CatalogEntry]
 
 
 def read_catalog(lessons: Path) -> list[CatalogEntry]:
-    """List the lessons in a folder of built notebooks, in order. An unreadable notebook has no exercises.
+    """List the lessons in a course's folder of built notebooks, and the built-in ones that it takes, in order.
 
-    Results are cached until a notebook changes.
+    An unreadable notebook has no exercises. Results are cached until a notebook changes. Raises CourseError.
     """
-    paths = (path for path in sorted(lessons.glob("*.ipynb")) if re.fullmatch(r"\d\d_\w+", path.stem))
+    course = CoursePaths(lessons.parent)
+    taken = map(course.notebook_path, course.course.builtin_lessons)
+    paths = sorted([*list_lesson_files(lessons), *taken], key=lambda path: path.name)
     return [read_catalog_entry(path, path.stat().st_mtime_ns) for path in paths]
 
 

@@ -25,7 +25,7 @@ from typing import Any
 
 from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.common.learner_folders import TEACHERS_COPY
-from aurora_lab.course.places import CatalogEntry, CourseError, find_places, read_catalog
+from aurora_lab.course.places import COURSE_FILE, CatalogEntry, CourseError, find_places, read_catalog
 
 BACKUP_DIR = "backups"
 MAX_ENTRIES = 5000
@@ -204,7 +204,11 @@ def _read_course_files(lessons_dir: Path) -> Iterator[tuple[str, bytes]]:
     """Yield the relative name and content of each course file, skipping hidden files and folders."""
     for path in sorted(lessons_dir.rglob("*")):
         relative = path.relative_to(lessons_dir)
-        if path.is_file() and not any(part.startswith((".", "__")) for part in relative.parts):
+        if (
+            path.is_file()
+            and path.name != COURSE_FILE
+            and not any(part.startswith((".", "__")) for part in relative.parts)
+        ):
             yield relative.as_posix(), path.read_bytes()
 
 

@@ -15,7 +15,6 @@ from aurora_lab.common.home import Home, default_home
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.facts import load_facts
 from aurora_lab.course.glossary import load_terms
-from aurora_lab.course.learning_paths import LEARNING_PATHS
 from aurora_lab.course.lesson_notebooks import read_learner_catalog
 from aurora_lab.course.places import find_places
 from aurora_lab.course.records.lesson_record import LessonRecord
@@ -116,11 +115,12 @@ class LearningPathHandler(APIHandler):
 
         body: Any = self.get_json_body()
         path_id = body.get("id") if isinstance(body, dict) else None
-        if not isinstance(path_id, str) or path_id not in LEARNING_PATHS:
-            raise web.HTTPError(400, f"Specify a path's id: {', '.join(LEARNING_PATHS)}.")
+        paths = find_places().course.paths
+        if not isinstance(path_id, str) or path_id not in paths:
+            raise web.HTTPError(400, f"Specify a path's id: {', '.join(paths)}.")
         home = Home(default_home())
         try:
-            ProgressLog(home).record_path(LEARNING_PATHS[path_id])
+            ProgressLog(home).record_path(paths[path_id])
         except OSError as error:
             raise web.HTTPError(500, f"Your progress file can't be written ({error.strerror}).") from error
         refresh_home_page(home, Path(self.contents_manager.root_dir))

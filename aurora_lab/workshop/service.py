@@ -29,7 +29,6 @@ from aurora_lab.common.json_text import parse_json_object
 from aurora_lab.course.checkpoints.replay import Replay, Stop, plan_replay
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats.editions import list_editions
-from aurora_lab.course.learning_paths import LEARNING_PATHS
 from aurora_lab.course.places import Catalog, CatalogEntry, CourseError, find_places, read_catalog
 from aurora_lab.workshop import hub_api
 from aurora_lab.workshop.attendance import write_attendance
@@ -212,8 +211,8 @@ class SetupHandler(TeacherHandler):
 
 def _find_next_lesson(entry: CatalogEntry, catalog: Catalog) -> str:
     """Stay on the shortest learning path that goes on after this lesson."""
-    paths = sorted((path.select(catalog) for path in LEARNING_PATHS.values()), key=len)
-    steps = (after for path in paths for before, after in pairwise(path) if before == entry)
+    paths = sorted((path.select(catalog) for path in find_places().course.paths.values()), key=len)
+    steps = (after for path in (*paths, catalog) for before, after in pairwise(path) if before == entry)
     return next(steps, entry).number
 
 

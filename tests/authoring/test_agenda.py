@@ -7,7 +7,8 @@ import pytest
 
 from aurora_lab.authoring import agenda
 from aurora_lab.authoring.agenda import Agenda, Slot, find_workshop, plan_agenda
-from aurora_lab.course.learning_paths import LEARNING_PATHS
+from aurora_lab.course.places import find_places
+from support.builtin_course import LEARNING_PATHS
 
 
 @pytest.mark.parametrize(
@@ -25,8 +26,11 @@ from aurora_lab.course.learning_paths import LEARNING_PATHS
 def test_breaks_come_when_they_are_due_and_the_closing_keeps_its_time(
     monkeypatch, path, minutes, slots, homework
 ):
-    monkeypatch.setattr(agenda, "plan_lesson", lambda _paths, number, _unit: Slot(number, int(number)))
-    planned = plan_agenda(None, replace(LEARNING_PATHS[path], lessons=tuple(minutes.split())))
+    monkeypatch.setattr(
+        agenda, "plan_lesson", lambda _paths, number, _unit: Slot(number, int(number), lesson=number)
+    )
+    settings = replace(LEARNING_PATHS[path].agenda, optional=minutes.split())
+    planned = plan_agenda(None, replace(LEARNING_PATHS[path], lessons=minutes.split(), agenda=settings))
     assert ([slot.title for slot in planned.slots[1:]], planned.homework) == (slots.split(), homework)
     assert sum(slot.minutes for slot in planned.slots) == {"half-day": 240, "day": 480}[path]
 
@@ -49,13 +53,14 @@ def test_core_lessons_stay_when_one_gets_longer(*, monkeypatch, path, added, ove
         return Slot(number, math.ceil(needed.get(number, 55) / unit) * unit, lesson=number)
 
     monkeypatch.setattr(agenda, "plan_lesson", plan_lesson)
-    planned = plan_agenda(None, find_workshop([hands_on], LEARNING_PATHS[path]))
+    planned = plan_agenda(None, find_workshop(find_places(), [hands_on], LEARNING_PATHS[path]))
     assert [slot.lesson for slot in planned.slots if slot.lesson][:5] == list(needed)
     assert ("Lunch" in [slot.title for slot in planned.slots]) == (path == "day")
     assert planned.slots[-1].minutes >= 10
     assert (planned.overrun_minutes, len(planned.homework)) == (overrun, homework)
     assert (
-        sum(slot.minutes for slot in planned.slots) == agenda.MINUTES_BY_PATH[path] + planned.overrun_minutes
+        sum(slot.minutes for slot in planned.slots)
+        == LEARNING_PATHS[path].agenda.minutes + planned.overrun_minutes
     )
 
 
@@ -72,6 +77,10 @@ def test_table_names_skipped_exercises_and_homework_and_may_pass_midnight():
 
 def test_only_a_timed_path_or_exactly_its_lessons_are_a_workshop():
     half_day = LEARNING_PATHS["half-day"]
-    assert find_workshop(half_day.lessons[::-1], None) == find_workshop(["00"], half_day) == half_day
-    assert find_workshop(half_day.lessons[1:], None) is None
-    assert find_workshop(half_day.lessons, replace(half_day, id="untimed")) is None
+    assert (
+        find_workshop(find_places(), half_day.lessons[::-1], None)
+        == find_workshop(find_places(), ["00"], half_day)
+        == half_day
+    )
+    assert find_workshop(find_places(), half_day.lessons[1:], None) is None
+    assert find_workshop(find_places(), half_day.lessons, replace(half_day, agenda=None)) is None

@@ -5,7 +5,7 @@ import pytest
 from aurora_lab.authoring.generated_blocks import update_generated_blocks
 from aurora_lab.course.places import CoursePaths
 
-EMPTY = "Café\n<!-- launch -->\n<!-- /launch -->\nAfter\n"
+EMPTY = "Café\n<!-- links -->\n<!-- /links -->\nAfter\n"
 LINKS = (
     "Try it without installing: [Binder](https://mybinder.org/v2/gh/Ann/course/main) · "
     "[Codespaces](https://codespaces.new/Ann/course) · "

@@ -17,8 +17,8 @@ from aurora_lab.authoring.outline import read_steps, strip_citations
 from aurora_lab.cli.main import main
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats.lesson_source import SourceError
-from aurora_lab.course.learning_paths import LEARNING_PATHS
 from aurora_lab.course.places import CourseError, find_places
+from support.builtin_course import LEARNING_PATHS
 from support.course.browser import CHROMIUM_ARGUMENTS, require_chromium
 from support.course.lesson_sources import load_source
 from support.course.style_rules import CITATION_PATTERN

@@ -6,8 +6,8 @@ import pytest
 
 from aurora_lab.authoring.agenda import plan_agenda
 from aurora_lab.authoring.generated_blocks import update_generated_blocks
-from aurora_lab.course.learning_paths import LEARNING_PATHS
 from aurora_lab.course.places import find_places
+from support.builtin_course import LEARNING_PATHS
 
 pytestmark = pytest.mark.extended
 

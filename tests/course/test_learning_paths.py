@@ -7,7 +7,7 @@ import pytest
 
 from aurora_lab.common.home import Home
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.learning_paths import LEARNING_PATHS, LearningPath
+from aurora_lab.course.learning_paths import LearningPath
 from aurora_lab.course.lesson_notebooks import read_learner_catalog
 from aurora_lab.course.overview.home_page import render_home_page
 from aurora_lab.course.overview.progress_cards import (
@@ -18,6 +18,7 @@ from aurora_lab.course.overview.progress_cards import (
 from aurora_lab.course.places import find_places, read_catalog
 from aurora_lab.course.records.progress import ProgressLog, next_exercise
 from aurora_lab.jupyter.course_server import find_next_exercises
+from support.builtin_course import LEARNING_PATHS
 from support.releases.notebooks import copy_released
 
 LESSONS = read_catalog(find_places().lessons)

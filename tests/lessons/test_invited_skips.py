@@ -11,10 +11,10 @@ from aurora_lab.course.formats.lesson_source import (
     strip_solution,
     strip_solution_markers,
 )
-from aurora_lab.course.learning_paths import LEARNING_PATHS
 from aurora_lab.course.overview.progress_cards import format_lesson_progress
 from aurora_lab.course.places import find_places, read_catalog
 from aurora_lab.course.records.progress import next_exercise
+from support.builtin_course import LEARNING_PATHS
 from support.course.learner_kernel import start_learner_kernel
 from support.course.lesson_sources import GRADING_TEST_TIMEOUT_SECONDS, load_source, skip_without_programs
 

@@ -7,7 +7,6 @@ from pathlib import Path
 import click
 
 from aurora_lab.cli.errors import CommandError
-from aurora_lab.course.learning_paths import LEARNING_PATHS
 from aurora_lab.course.places import CourseError, CoursePaths, find_places
 
 
@@ -89,24 +88,26 @@ def notes_command(lesson: str) -> None:
 def kit_command(folder: Path, lessons: tuple[str, ...], start: datetime | None) -> None:
     """Write slides and printable notes to FOLDER. They work offline, in a browser.
 
-    PATH is half-day, day or four-weeks, and stands for its lessons. The first two add an agenda and slides for the
-    welcome and the closing. LESSON is a number, and 19 takes the place of 05 on the agenda. The default is all lessons.
+    PATH is one of the course's paths, such as half-day, and stands for its lessons. One with an agenda adds slides for
+    the welcome and the closing. LESSON is a number. An alternative takes its lesson's place on the agenda, as 19 does
+    for 05. The default is all lessons.
     """
     from aurora_lab.authoring.kit import write_kit
     from aurora_lab.course.formats.lesson_source import SourceError
 
     paths = find_places()
-    if (folder.name.isdecimal() or (str(folder) in LEARNING_PATHS and not lessons)) and not folder.exists():
+    offered = paths.course.paths
+    if (folder.name.isdecimal() or (str(folder) in offered and not lessons)) and not folder.exists():
         raise CommandError(
             f"Name the folder first, and then the lessons: aurora-lab kit FOLDER {folder.name}"
         )
-    chosen = [LEARNING_PATHS[name] for name in lessons if name in LEARNING_PATHS]
+    chosen = [offered[name] for name in lessons if name in offered]
     path = chosen[0] if chosen else None
     if len(chosen) > 1:
         raise CommandError("A kit has one agenda, so name only one path.")
-    names = [name for name in lessons if name not in LEARNING_PATHS]
+    names = [name for name in lessons if name not in offered]
     if unknown := [name for name in names if not name[:1].isdecimal()]:
-        raise CommandError(f"There is no path {unknown[0]}. The paths are: {', '.join(LEARNING_PATHS)}.")
+        raise CommandError(f"There is no path {unknown[0]}. The paths are: {', '.join(offered) or 'none'}.")
     if path:
         names = [*(path.lessons or paths.lesson_numbers()), *names]
     try:

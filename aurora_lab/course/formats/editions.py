@@ -66,7 +66,8 @@ def read_solved_edition(edition: CoursePaths, lesson: str) -> Notebook:
 def _locate(edition: CoursePaths, lesson: str, *, solved: bool = False) -> Path:
     if not edition.edition:
         return edition.solved_notebook_path(lesson) if solved else edition.notebook_path(lesson)
-    folder = edition.solutions if solved else edition.lessons
+    owner = edition.owner(lesson)
+    folder = owner.solutions if solved else owner.lessons
     if path := locate_editions(folder, lesson).get(edition.edition):
         return path
     raise CourseError(f"In {folder}: edition {edition.edition} of lesson {lesson} isn't archived.")
@@ -85,7 +86,7 @@ def _read_cached(path: Path, edition: str, _mtime_ns: int) -> Notebook:
 
 def list_editions(paths: CoursePaths, lesson: str) -> list[CoursePaths]:
     """Return the current edition, and then the archived ones, whose names imply no order. Raise CourseError."""
-    archived = locate_editions(paths.lessons, lesson)
+    archived = locate_editions(paths.owner(lesson).lessons, lesson)
     return [paths, *(replace(paths, edition=name) for name in sorted(archived))]
 
 

@@ -13,10 +13,11 @@ from pathlib import Path
 from typing import Any
 
 from aurora_lab.common.home import Home
-from aurora_lab.common.wording import pluralize
+from aurora_lab.common.wording import escape_markdown, pluralize
+from aurora_lab.course.course_file import Course
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.learner_files import is_lab_file, set_learners_file_aside
-from aurora_lab.course.learning_paths import FIRST_PATH, LEARNING_PATHS, LearningPath
+from aurora_lab.course.learning_paths import LearningPath
 from aurora_lab.course.lesson_notebooks import read_learner_catalog
 from aurora_lab.course.overview.progress_cards import describe_next_step, describe_unsolved
 from aurora_lab.course.overview.review import ReviewSchedule, format_due_count
@@ -49,6 +50,11 @@ ReadRecord = Callable[[str], Mapping[str, Mapping[str, Any]]]
 QUESTIONS_NOTEBOOK = "Questions.ipynb"
 CONSOLE_LINK = "#open-console"
 """page_plugins.js opens the console for a click on a link to this address."""
+FOOTER = f"""\
+[Open the console]({CONSOLE_LINK}) to create, watch and change clusters by clicking.
+
+How lessons and commands work: [README](README.md). What the terms mean: [Glossary]({GLOSSARY_PAGE}).
+"""
 REVIEW_CELL = "from aurora_lab import lab\n\nlab.review()"
 INTRODUCTION = """\
 **Amazon Aurora** is a database that AWS runs for you, and that is compatible with PostgreSQL or MySQL. Its servers
@@ -80,6 +86,7 @@ def write_home_page(home: Home, paths: CoursePaths, folder: Path) -> tuple[str, 
             progress.followed_path(lessons),
             read_record=lambda lesson: LessonRecord(home, lesson).entries(),
             aws_reminders=format_reminders(),
+            course=paths.course,
         ),
         encoding="utf-8",
     )
@@ -91,11 +98,11 @@ def write_home_page(home: Home, paths: CoursePaths, folder: Path) -> tuple[str, 
 
 
 def _is_home_page(content: bytes) -> bool:
-    """Recognize a home page of any release by its title and its links to notebooks."""
+    """Recognize a home page of any release by its last line, or by its title and its links to notebooks."""
     titles = (
         rb"# (Your lessons|Learn Amazon Aurora, hands on|You've (completed|reached the end of) your path)\n"
     )
-    return bool(re.match(titles, content)) and b".ipynb" in content
+    return content.endswith(FOOTER.encode()) or (bool(re.match(titles, content)) and b".ipynb" in content)
 
 
 def clear_review_outputs(folder: Path) -> None:
@@ -130,34 +137,47 @@ def render_home_page(
     *,
     read_record: ReadRecord = lambda _lesson: {},
     aws_reminders: Iterable[str] = (),
+    course: Course | None = None,
 ) -> str:
     """Return the page as Markdown. `due_line` comes from `format_due_count`, and `shift` is the most recent shift."""
+    course = course or find_places().course
     if path is None and shift is None and not solved_at:
+        first_path = next(iter(course.paths.values()), None)
+        first_lessons = first_path.select(lessons) if first_path else lessons
         sections = [
-            "# Learn Amazon Aurora, hands on",
-            *(_start_button("Start", first, FIRST_PATH) for first in FIRST_PATH.select(lessons)[:1]),
+            f"# {escape_markdown(course.title)}",
+            *(_start_button("Start", first, first_path) for first in first_lessons[:1]),
             INTRODUCTION,
-            "## Choose a path",
-            f"**Start** puts you on the first path ({FIRST_PATH.title.lower()}). You can change your path at any time.",
-            _format_paths(lessons),
         ]
+        if first_path:
+            sections += [
+                "## Choose a path",
+                f"**Start** puts you on the first path, “{escape_markdown(first_path.title)}”. You can change your "
+                "path at any time.",
+                _format_paths(course, lessons),
+            ]
         sections += ["## All lessons", _format_lessons(lessons, solved_at)]
     else:
         sections = list(
-            _format_next_steps(lessons, solved_at, due_line, shift, path, read_record=read_record)
+            _format_next_steps(
+                lessons, solved_at, due_line, shift, path, course=course, read_record=read_record
+            )
         )
         on_path = path.select(lessons, solved_at) if path else list(lessons)
         if path:
-            sections += [f"## Your path: {path.title}", _format_path_progress(on_path, solved_at)]
+            sections += [
+                f"## Your path: {escape_markdown(path.title)}",
+                _format_path_progress(on_path, solved_at),
+            ]
         sections.append(_format_lessons(on_path, solved_at))
         if others := [lesson for lesson in lessons if lesson not in on_path]:
             sections += ["## Other lessons", _format_lessons(others, solved_at)]
-        sections += ["## Change your path" if path else "## Choose a path", _format_paths(lessons, path)]
+        if course.paths:
+            heading = "## Change your path" if path else "## Choose a path"
+            sections += [heading, _format_paths(course, lessons, path)]
         sections += ["## What is Aurora?", INTRODUCTION]
     sections[1:1] = (f"> **On real AWS:** {_escape(reminder)}" for reminder in aws_reminders)
-    console = f"[Open the console]({CONSOLE_LINK}) to create, watch and change clusters by clicking."
-    manual = f"How lessons and commands work: [README](README.md). What the terms mean: [Glossary]({GLOSSARY_PAGE})."
-    return "\n\n".join([*sections, console, manual]) + "\n"
+    return "\n\n".join([*sections, FOOTER])
 
 
 def _format_next_steps(
@@ -167,6 +187,7 @@ def _format_next_steps(
     shift: ShiftRecord | None,
     path: LearningPath | None,
     *,
+    course: Course,
     read_record: ReadRecord,
 ) -> Iterator[str]:
     if exercise := next_exercise(lessons, solved_at, path):
@@ -180,8 +201,8 @@ def _format_next_steps(
         for other in lessons:
             if other.number == alternative_lesson(lesson, path) and not is_started:
                 yield f"If you prefer clicking to typing, take {_lesson_link(other)} instead."
-    elif path and path.continues_with:
-        yield from _format_ending(lessons, solved_at, path, read_record)
+    elif path and path.has_closing_page:
+        yield from _format_ending(course, lessons, solved_at, path, read_record)
     else:
         yield "# Your lessons"
         yield describe_next_step(lessons, solved_at, path)
@@ -191,19 +212,19 @@ def _format_next_steps(
         yield f"In a few days, [{QUESTIONS_NOTEBOOK}]({QUESTIONS_NOTEBOOK}) will have review questions for you."
     if shift and (shift.outcomes or shift.again):
         yield _format_last_shift(shift)
-    elif not any(lesson.upcoming(solved_at) for lesson in lessons if lesson.number in REQUIRED_LESSONS):
+    elif {lesson.number for lesson in lessons if not lesson.upcoming(solved_at)}.issuperset(REQUIRED_LESSONS):
         yield "**You're ready for a night on call:** type `aurora-lab shift` in a terminal."
 
 
 def _format_ending(
-    catalog: Catalog, solved_at: SolvedAt, path: LearningPath, read_record: ReadRecord
+    course: Course, catalog: Catalog, solved_at: SolvedAt, path: LearningPath, read_record: ReadRecord
 ) -> Iterator[str]:
     """Yield one screen for a path that has ended: the learner's skills and numbers, and the next step."""
     on_path = path.select(catalog, solved_at)
     unsolved = describe_unsolved(on_path, list_skipped(on_path, solved_at))
     yield f"# You've {'reached the end of' if unsolved else 'completed'} your path"
-    yield f"{unsolved} You can now:".strip()
-    yield "\n".join(f"- {skill}" for skill in path.skills)
+    yield f"{unsolved} {'You can now:' if path.skills else ''}".strip()
+    yield "\n".join(f"- {escape_markdown(skill)}" for skill in path.skills)
 
     entries = {name: entry for lesson in on_path for name, entry in read_record(lesson.number).items()}
     solved, total = count_required(on_path, solved_at)
@@ -213,7 +234,7 @@ def _format_ending(
         while isinstance(value, list) and len(value) == 1:  # a query's rows
             (value,) = value
         if figure.exercise in solved_at and isinstance(value, int | float):
-            figures[figure.caption] = _escape(figure.format.format(value))
+            figures[escape_markdown(figure.caption)] = escape_markdown(figure.format.format(value))
     rows = (figures.values(), [":--"] * len(figures), figures)
     yield from (
         '<div class="aurora-lab-figures">',
@@ -221,11 +242,11 @@ def _format_ending(
         "</div>",
     )
 
-    following = LEARNING_PATHS[path.continues_with]
+    following = course.paths.get(path.continues_with, path)
     if ahead := [lesson for lesson in following.select(catalog, solved_at) if lesson.upcoming(solved_at)]:
         yield "## Your next step"
-        outcome = following.outcome.removeprefix("also ")
-        yield f"You can stop here. If you'll use Aurora at work, the next path teaches you to {outcome}."
+        if outcome := escape_markdown(following.outcome.removeprefix("also ")):
+            yield f"You can stop here. If you'll use Aurora at work, the next path teaches you to {outcome}."
         yield _start_button(f"Continue with lesson {ahead[0].number}, {ahead[0].title}", ahead[0], following)
     if surprises := [entry["surprise"] for entry in entries.values() if entry.get("surprise")]:
         yield f"<details><summary>Look back at {pluralize(len(surprises), 'result')} that surprised you</summary>"
@@ -235,22 +256,23 @@ def _format_ending(
 def _escape(text: object) -> str:
     """Keep a result from being read as Markdown, HTML or a formula, except for its code spans."""
     parts = " ".join(str(text).split()).split("`")
-    parts[::2] = [re.sub(r"[\\*_\[\]<>&$]", lambda match: f"&#{ord(match[0])};", part) for part in parts[::2]]
+    parts[::2] = map(escape_markdown, parts[::2])
     return "`".join(parts)
 
 
 def _start_button(label: str, lesson: CatalogEntry, path: LearningPath | None = None) -> str:
     """Return a link that looks like a button. It opens the lesson, and chooses `path` if there is one."""
     classes = f"aurora-lab-start aurora-lab-path-{path.id}" if path else "aurora-lab-start"
-    return f'<a class="{classes}" href="{lesson.link}">{label}</a>'
+    return f'<a class="{classes}" href="{lesson.link}">{escape_markdown(label)}</a>'
 
 
-def _format_paths(catalog: Catalog, chosen: LearningPath | None = None) -> str:
+def _format_paths(course: Course, catalog: Catalog, chosen: LearningPath | None = None) -> str:
     """Return a table of the paths. course_plugins.js recognizes a link by its class, and records the choice."""
-    rows = ["| If you have | You learn to | Lessons |", "|:--|:--|:--|"]
-    for path in LEARNING_PATHS.values():
+    rows = ["| Path | You learn to | Lessons |", "|:--|:--|:--|"]
+    for path in course.paths.values():
         if lessons := path.select(catalog):
-            link = f'<a class="aurora-lab-path-{path.id}" href="{lessons[0].link}">{path.title}</a>'
+            title = escape_markdown(path.title)
+            link = f'<a class="aurora-lab-path-{path.id}" href="{lessons[0].link}">{title}</a>'
             numbers = (
                 ", ".join(
                     " or ".join(filter(None, (lesson.number, alternative_lesson(lesson, path))))
@@ -259,9 +281,8 @@ def _format_paths(catalog: Catalog, chosen: LearningPath | None = None) -> str:
                 if not path.has_all_lessons
                 else f"all {len(lessons)}"
             )
-            rows.append(
-                f"| {f'**{path.title}** (your path)' if path == chosen else link} | {path.outcome} | {numbers} |"
-            )
+            label = f"**{title}** (your path)" if path == chosen else link
+            rows.append(f"| {label} | {escape_markdown(path.outcome)} | {numbers} |")
     return "\n".join(rows)
 
 
@@ -283,7 +304,7 @@ def _format_lessons(lessons: Catalog, solved_at: SolvedAt) -> str:
 
 
 def _lesson_link(lesson: CatalogEntry) -> str:
-    return f"[{lesson.number} {lesson.title}]({lesson.link})"
+    return f"[{lesson.number} {escape_markdown(lesson.title)}]({lesson.link})"
 
 
 def _format_last_shift(shift: ShiftRecord) -> str:
@@ -301,7 +322,7 @@ def _format_last_shift(shift: ShiftRecord) -> str:
 
 def _exercise_link(lesson: CatalogEntry, exercise: str) -> str:
     """A link to the exercise's notebook, which opens at its next exercise."""
-    return f"[{lesson.titles.get(exercise, exercise)}]({lesson.link}) in *{lesson.title}*"
+    return f"[{lesson.titles.get(exercise, exercise)}]({lesson.link}) in *{escape_markdown(lesson.title)}*"
 
 
 def _format_time_remaining(lesson: CatalogEntry, solved_at: SolvedAt) -> str:

@@ -34,7 +34,7 @@ def progress_card(catalog: Catalog, progress: ProgressLog) -> Card:
     solved, total = count_required(on_path, solved_at)
     return Card(
         Status.INFO if solved < total else Status.PASS,
-        f"{solved} of {total} exercises solved{f' on your path ({path.title.lower()})' if path else ''}",
+        f"{solved} of {total} exercises solved{f' on your path ({path.title})' if path else ''}",
         (*rows, ("", describe_next_step(catalog, solved_at, path))),
     )
 
@@ -108,7 +108,7 @@ def describe_next_step(catalog: Catalog, solved_at: SolvedAt, path: LearningPath
             )
     on_path = path.select(catalog, solved_at) if path else catalog
     unsolved = describe_unsolved(on_path, list_skipped(on_path, solved_at))
-    if not (path and path.continues_with):
+    if not (path and path.has_closing_page):
         return (
             f"You've reached the end of the course. {unsolved}" if unsolved else "You've solved everything."
         )

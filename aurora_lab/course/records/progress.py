@@ -17,8 +17,8 @@ from collections.abc import Collection, Mapping
 from datetime import datetime
 
 from aurora_lab.common.home import Home
-from aurora_lab.course.learning_paths import ALTERNATIVE_LESSONS, LEARNING_PATHS, LearningPath
-from aurora_lab.course.places import Catalog, CatalogEntry
+from aurora_lab.course.learning_paths import LearningPath
+from aurora_lab.course.places import Catalog, CatalogEntry, find_places
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 
 SolvedAt = Mapping[str, str]
@@ -71,17 +71,17 @@ class ProgressLog:
         chosen = (
             re.fullmatch(rf"{TORN_PREFIX}path (\S+) chosen\b.*", line) for line in self._read_lines()[::-1]
         )
-        return next(
-            (LEARNING_PATHS[match[1]] for match in chosen if match and match[1] in LEARNING_PATHS), None
-        )
+        paths = find_places().course.paths
+        return next((paths[match[1]] for match in chosen if match and match[1] in paths), None)
 
     def followed_path(self, catalog: Catalog) -> LearningPath | None:
-        """Return the chosen path or, without a choice, the shortest one that has all that the learner has solved."""
+        """Return the chosen path or, without a choice, the first one that has all that the learner has solved."""
         begun = {name.partition(".")[0] for name in self.solved_exercises()}
-        begun -= set(ALTERNATIVE_LESSONS.values())
         available = {entry.number for entry in catalog}
         fitting = (
-            path for path in LEARNING_PATHS.values() if set() < begun <= set(path.lessons) <= available
+            path
+            for path in find_places().course.paths.values()
+            if set() < begun.difference(path.alternatives.values()) <= set(path.lessons) <= available
         )
         return self.chosen_path() or next(fitting, None)
 
@@ -146,7 +146,7 @@ def list_skipped(entries: Catalog, solved: Collection[str]) -> list[str]:
 
 def alternative_lesson(lesson: CatalogEntry, path: LearningPath | None) -> str:
     """Return the number of the lesson that can replace `lesson` on the path, or ""."""
-    return ALTERNATIVE_LESSONS.get(lesson.number, "") if path and not path.has_all_lessons else ""
+    return path.alternatives.get(lesson.number, "") if path else ""
 
 
 def next_exercise(entries: Catalog, solved_at: SolvedAt, path: LearningPath | None = None) -> str | None:

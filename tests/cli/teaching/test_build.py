@@ -7,8 +7,8 @@ import pytest
 
 from aurora_lab.authoring import agenda
 from aurora_lab.course.formats.lesson_source import SourceError
-from aurora_lab.course.learning_paths import LEARNING_PATHS
 from aurora_lab.course.places import CourseError, find_places
+from support.builtin_course import LEARNING_PATHS
 
 AUTHORING = "aurora_lab.authoring"
 
@@ -124,7 +124,7 @@ def test_handout_is_one_course_or_one_for_each_learner(run_cli, fake):
 
 @pytest.mark.extended
 def test_kit_names_the_overrun_and_each_lesson_without_a_slot(run_cli, monkeypatch, tmp_path):
-    monkeypatch.setitem(agenda.MINUTES_BY_PATH, "day", 120)
+    monkeypatch.setattr(agenda, "WELCOME_MINUTES", 370)
     result = run_cli("kit", str(tmp_path), "day", "10")
     overrun, *others = result.stderr.splitlines()
     assert re.match(r"The agenda runs \d+ min over", overrun)

@@ -5,12 +5,12 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.common.home import Home
-from aurora_lab.course.learning_paths import FIRST_PATH
 from aurora_lab.course.overview.home_page import refresh_home_page, render_home_page, write_home_page
 from aurora_lab.course.overview.progress_cards import progress_card
 from aurora_lab.course.places import CatalogEntry, find_places
 from aurora_lab.course.real_aws.ledger import Deployment
 from aurora_lab.course.records.progress import ProgressLog
+from support.builtin_course import FIRST_PATH
 
 
 @pytest.mark.usefixtures("no_network")
