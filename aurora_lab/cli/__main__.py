@@ -2,13 +2,13 @@
 
 import signal
 
+lazy from aurora_lab.cli.main import main
+
 
 def run() -> None:
     # Importing the command takes a while. Until it has its own handler, Ctrl-C exits without a traceback.
     if signal.getsignal(signal.SIGINT) is signal.default_int_handler:
         signal.signal(signal.SIGINT, signal.SIG_DFL)
-    from aurora_lab.cli.main import main
-
     main()
 
 

@@ -6,9 +6,10 @@ import sys
 import tempfile
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
+lazy from rich.console import Console
+lazy from rich.markup import escape
 
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.invocation import print_message
@@ -27,9 +28,7 @@ from aurora_lab.emulator.controlplane.store import StateFileError
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.package_cache import packages_folder
 from aurora_lab.emulator.runtime.progress_bar import watch_progress
-
-if TYPE_CHECKING:
-    from rich.console import Console
+lazy from aurora_lab.cli.sanitize import SanitizingConsole
 
 USER_FACING_ERRORS = (RegionError, StateFileError, RuntimeUnavailableError, CourseError)
 """Exceptions from lower layers whose messages can be shown to users unchanged."""
@@ -54,8 +53,6 @@ def get_home(region: str | None = None) -> Home:
 
 
 def make_console(stderr: bool = False) -> Console:
-    from aurora_lab.cli.sanitize import SanitizingConsole
-
     # Don't limit output for a file or a pipe to the screen's width.
     is_terminal = (sys.stderr if stderr else sys.stdout).isatty()
     return SanitizingConsole(
@@ -116,8 +113,6 @@ def _start_with_spinner(start: Callable[[client.ProgressCallback], RegionInfo]) 
     """Start a region, and show its progress if standard error is a terminal."""
     if not sys.stderr.isatty():
         return start(lambda _step: None)
-    from rich.markup import escape
-
     with (
         make_console(stderr=True).status("Starting the region …") as spinner,
         watch_progress(packages_folder(), "postgresql-", lambda bar: spinner.update(escape(bar))),

@@ -16,6 +16,10 @@ from aurora_lab.cli.errors import CommandError, explain_os_error, log_traceback
 from aurora_lab.cli.options import home_option
 from aurora_lab.common.environment import isolated_environment
 from aurora_lab.common.signals import handle_signals
+lazy from aurora_lab.cli.context import USER_FACING_ERRORS
+lazy from aurora_lab.cli.sanitize import escape_controls
+lazy from aurora_lab.course.places import CourseError
+lazy from aurora_lab.emulator.controlplane.release import release_version
 
 ISOLATED_COMMANDS = frozenset({"bench", "bill", "build", "grade", "points", "torture"})
 """Commands that run without the user's AWS and database client settings. They call a region from this process, and
@@ -114,9 +118,6 @@ class AuroraLabGroup(click.Group):
 
 def _format_error(error: Exception) -> str:
     """Return the message for any exception. Log the traceback of an unexpected one."""
-    from aurora_lab.cli.context import USER_FACING_ERRORS
-    from aurora_lab.course.places import CourseError
-
     if small_install.is_small_install() and isinstance(error, (CourseError, ModuleNotFoundError)):
         return small_install.course_missing_message()
     if isinstance(error, USER_FACING_ERRORS):
@@ -132,8 +133,6 @@ def _format_error(error: Exception) -> str:
 
 
 def _exit_with_error(prog_name: str, message: str, code: int = 1) -> NoReturn:
-    from aurora_lab.cli.sanitize import escape_controls
-
     click.echo(
         f"aurora-lab: {escape_controls(invocation.replace_program_name(message, prog_name))}", err=True
     )
@@ -145,8 +144,6 @@ def _show_version(ctx: click.Context, _parameter: click.Parameter, is_requested:
     `click.version_option` would need it on every run.
     """
     if is_requested and not ctx.resilient_parsing:
-        from aurora_lab.emulator.controlplane.release import release_version
-
         click.echo(f"aurora-lab, version {release_version()}")
         ctx.exit()
 

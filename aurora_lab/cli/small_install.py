@@ -5,6 +5,7 @@ import shlex
 from pathlib import Path
 from typing import Any
 from urllib.parse import unquote, urlsplit
+lazy from importlib.metadata import distribution
 
 DISTRIBUTION_NAME = "aurora-lab-region"
 HELP = "A local Amazon Aurora region to test your own programs against."
@@ -38,8 +39,6 @@ def is_small_install() -> bool:
 
 def course_missing_message() -> str:
     """Return the error message for a feature that needs the full install."""
-    from importlib.metadata import distribution
-
     origin = json.loads(distribution(DISTRIBUTION_NAME).read_text("direct_url.json") or "{}")
     return (
         f"This needs the course, which {DISTRIBUTION_NAME} leaves out. To add it: pip install "

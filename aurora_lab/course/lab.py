@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable
 from datetime import datetime
 from itertools import dropwhile
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.common.type_aliases import Document
@@ -81,10 +81,13 @@ from aurora_lab.course.views.map_model import LiveState
 from aurora_lab.course.views.map_state import fetch_map_state
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
-
-if TYPE_CHECKING:
-    from aurora_lab.course.kernel.rerun.runner import CellRunner
-    from aurora_lab.course.views.cluster_bill import ClusterBill
+lazy from aurora_lab.course.checkpoints.exercise_setup import set_up_exercise
+lazy from aurora_lab.course.kernel.ipython_setup import configure_ipython
+lazy from aurora_lab.course.kernel.lesson_names import hand_over
+lazy from aurora_lab.course.kernel.rerun.runner import CellRunner
+lazy from aurora_lab.course.views.cluster_bill import ClusterBill, compute_cluster_bill
+lazy from aurora_lab.emulator.client.metering import UnknownClusterError
+lazy from aurora_lab.models.price_book import PriceBookError, price_book
 
 CHECK_MODE_ENV_VAR = "AURORA_LAB_CHECKS"
 """If set to `raise`, a failed check raises an exception, for tools such as nbgrader that detect only exceptions."""
@@ -338,11 +341,6 @@ class Lab(LabHelpers, MySqlHelpers):
     @_card_instead_of_error
     def bill(self, cluster: str, since: datetime | None = None) -> ClusterBill | Card:
         """Price a cluster's usage since its creation, or since `since`, at AWS's prices. Like `aurora-lab bill`."""
-        # Imported here, so that the kernel starts faster.
-        from aurora_lab.course.views.cluster_bill import compute_cluster_bill
-        from aurora_lab.emulator.client.metering import UnknownClusterError
-        from aurora_lab.models.price_book import PriceBookError, price_book
-
         try:
             return compute_cluster_bill(self._home, cluster, price_book(), since=since)
         except (PriceBookError, UnknownClusterError) as error:
@@ -398,8 +396,6 @@ class Lab(LabHelpers, MySqlHelpers):
             raise CourseError(
                 f"`lab.set_up` only works in a notebook. In a terminal, run `aurora-lab {exercise}`."
             )
-        from aurora_lab.course.checkpoints.exercise_setup import set_up_exercise
-
         card = set_up_exercise(find_places(), exercise, shell.user_ns, delete_clusters)
         if card.status is Status.PASS:
             self._cell_log.clear()
@@ -424,8 +420,6 @@ class Lab(LabHelpers, MySqlHelpers):
 
         Use it for what you made for that lesson outside its cells, or with an earlier release of the lab.
         """
-        from aurora_lab.course.kernel.lesson_names import hand_over
-
         return hand_over(self._home, find_places(), lesson, names)
 
     def cluster(self, name: str, region: str | None = None) -> LabCluster:
@@ -815,8 +809,6 @@ def connect() -> Lab:
     lab = Lab(home, _notebook_variables, checker)
     shell = ipython_shell()
     if shell is not None:
-        from aurora_lab.course.kernel.ipython_setup import configure_ipython  # needs IPython
-
         configure_ipython(shell)
         shell.register_magic_function(lab.real_aws.run_cell, magic_kind="cell", magic_name="real_aws")
         shell.register_magic_function(build_drill_magic(lab.cluster), magic_kind="cell", magic_name="drill")

@@ -20,6 +20,7 @@ from typing import Any
 import botocore.session
 import psycopg
 from botocore.exceptions import BotoCoreError, ClientError, ParamValidationError
+lazy import pymysql
 
 from aurora_lab.common.home import TOKEN_HEADER, Home, RegionInfo
 from aurora_lab.common.json_text import parse_json_object
@@ -347,8 +348,6 @@ class RegionView:
 
     def can_log_in_to_mysql(self, host: str, login: Login) -> bool | None:
         """Return whether an Aurora MySQL endpoint accepts the login, or None. Raise SqlError for any other failure."""
-        import pymysql
-
         if (listener := self._call_lab_api("names")["doors"].get(host)) is None:
             return None
         address, port = listener

@@ -93,7 +93,7 @@ def load_cli() -> LoadedCli:
     finders = list(sys.meta_path)
     environment = dict(os.environ)
     try:
-        from awscli import clidriver  # type: ignore[import-untyped]
+        from awscli import clidriver  # type: ignore[import-untyped]  # noqa: PLC0415 - with its own botocore
 
         with tempfile.NamedTemporaryFile("w", buffering=1) as config:
             config.write(LAB_CONFIG)

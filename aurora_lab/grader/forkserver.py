@@ -43,6 +43,10 @@ from aurora_lab.common.home import Home
 from aurora_lab.emulator.controlplane.orphans import kill_orphans
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.grader.sandbox import supervisor
+lazy from aurora_lab.emulator.controlplane import release
+lazy from aurora_lab.emulator.controlplane.api.codec.select import select_codec
+lazy from aurora_lab.emulator.controlplane.api.models import paginator_configs
+lazy from aurora_lab.emulator.runtime.binaries import find_binaries
 
 BACKLOG = 64
 MAX_REQUEST_BYTES = 1 << 20
@@ -95,11 +99,6 @@ def preload_modules(extra_modules: Sequence[str] = ()) -> None:
     """
     gc.disable()  # nearly all objects created from here on are permanent
     modules = [importlib.import_module(name) for name in (*PRELOADED_MODULES, *extra_modules)]
-    from aurora_lab.emulator.controlplane import release  # only in the fork server
-    from aurora_lab.emulator.controlplane.api.codec.select import select_codec
-    from aurora_lab.emulator.controlplane.api.models import paginator_configs
-    from aurora_lab.emulator.runtime.binaries import find_binaries
-
     select_codec("rds")
     paginator_configs("rds")
     release.release_version()  # cache the version of the loaded code, in case the files change later

@@ -4,8 +4,14 @@ import os
 import sys
 from typing import Any
 
+lazy import boto3  # type: ignore[import-untyped]
+lazy import botocore.session
+lazy from ipykernel import kernelapp
+lazy from IPython.core.application import SYSTEM_CONFIG_DIRS
+
 from aurora_lab.common.environment import ignore_system_folders
 from aurora_lab.grader import aws_server
+lazy from aurora_lab.course import region_view
 
 OUTPUT_STREAM_CLASS = "aurora_lab.grader.paced_output.BackpressureStream"
 """The class is named instead of imported, because the AWS CLI server also runs here and doesn't need ipykernel."""
@@ -13,11 +19,6 @@ OUTPUT_STREAM_CLASS = "aurora_lab.grader.paced_output.BackpressureStream"
 
 def preload() -> None:
     """Load what the kernel and the AWS CLI server need for their first API call. The fork server calls this."""
-    import boto3  # type: ignore[import-untyped]
-    import botocore.session
-
-    from aurora_lab.course import region_view
-
     aws_server.load_cli()
     aws_server.warm_up_session(region_view.botocore_session())
     # Let `boto3.client` reuse the service models that are loaded by now. The session has no other settings yet.
@@ -38,9 +39,6 @@ def main(arguments: list[str]) -> None:
     # that the learner's cells can import those files.
     site_package_indexes = [index for index, path in enumerate(sys.path) if path.endswith("-packages")]
     sys.path.insert(site_package_indexes[0] if site_package_indexes else 0, "")
-    from ipykernel import kernelapp
-    from IPython.core.application import SYSTEM_CONFIG_DIRS
-
     ignore_system_folders(SYSTEM_CONFIG_DIRS)
     application: Any = kernelapp.IPKernelApp.instance()
     application.initialize(

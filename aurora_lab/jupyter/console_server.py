@@ -16,6 +16,7 @@ from jupyter_server.base.handlers import APIHandler, JupyterHandler
 from jupyter_server.utils import url_path_join
 from tornado import web
 from tornado.wsgi import WSGIContainer
+lazy from werkzeug.test import run_wsgi_app
 
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.course.formats.answer_insertion import (
@@ -26,6 +27,8 @@ from aurora_lab.course.formats.answer_insertion import (
     insert_calls,
 )
 from aurora_lab.emulator.client.client import RegionError
+lazy from aurora_lab.course.kernel.console_calls import record_calls
+lazy from aurora_lab.jupyter.console_app import create_jupyter_console
 
 CONSOLE_PATH = "aurora-lab/console"
 MAX_THREADS = 16
@@ -82,10 +85,6 @@ class ConsoleHandler(JupyterHandler):
     head = post = get
 
     def _call_console(self, path: str) -> tuple[int, list[tuple[str, str]], bytes]:
-        from werkzeug.test import run_wsgi_app
-
-        from aurora_lab.jupyter.console_app import create_jupyter_console
-
         with self._app_lock:
             if ConsoleHandler._app is None:
                 ConsoleHandler._app = create_jupyter_console(
@@ -122,8 +121,6 @@ class ConsoleCallsHandler(APIHandler):
 
 
 def _insert_and_record(request: dict[str, str]) -> dict[str, str]:
-    from aurora_lab.course.kernel.console_calls import record_calls
-
     try:
         insertion = insert_calls(request["source"], request["title"], request, request["language"])
         record_calls(Home(default_home()), insertion.code, insertion.source)

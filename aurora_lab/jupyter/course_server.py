@@ -24,6 +24,8 @@ from aurora_lab.course.views.map_feed import MapFeed
 from aurora_lab.course.workspace import resolve_workspace
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.controlplane.release import release_version
+lazy from aurora_lab.course.formats import cell_roles, editions, notebooks
+lazy from aurora_lab.course.overview.home_page import refresh_home_page
 
 
 def render_references() -> dict[str, Any]:
@@ -60,8 +62,6 @@ def find_next_exercises(home: Home) -> dict[str, str]:
 
 def describe_cells(content: Any) -> dict[str, Any]:
     """Raises ValueError."""
-    from aurora_lab.course.formats import cell_roles, editions, notebooks
-
     notebook = notebooks.from_cells(content)
     return {
         item.cell.id: {"role": item.role, "exercise": item.exercise, "hasOwnCode": item.has_own_code}
@@ -111,8 +111,6 @@ class LearningPathHandler(APIHandler):
     @web.authenticated
     @authorized
     def post(self) -> None:
-        from aurora_lab.course.overview.home_page import refresh_home_page
-
         body: Any = self.get_json_body()
         path_id = body.get("id") if isinstance(body, dict) else None
         paths = find_places().course.paths

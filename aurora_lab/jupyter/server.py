@@ -23,6 +23,9 @@ from typing import Any
 from urllib.parse import quote, urlsplit
 
 import psutil
+lazy import zmq
+lazy from jupyter_core import paths
+lazy from jupyter_server.serverapp import ServerApp
 
 from aurora_lab.common import signals
 from aurora_lab.common.environment import ignore_system_folders
@@ -226,16 +229,13 @@ class JupyterSession:
 
 def import_lab_app() -> Any:
     """Import and return JupyterLab's application class. This takes a second or two."""
-    from aurora_lab.course.formats import light_schema  # noqa: F401 - saves 2 s, half of the startup time
-
-    # isort: split
-    from jupyter_core import paths
+    from aurora_lab.course.formats import light_schema  # noqa: F401, PLC0415 - saves 2 s, half of the startup time
 
     ignore_system_folders(paths.SYSTEM_CONFIG_PATH, paths.SYSTEM_JUPYTER_PATH)
     # The lab doesn't use this extension manager. Importing it fails for a proxy such as `host:port` or SOCKS.
     no_manager: Any = SimpleNamespace(PyPIExtensionManager=None)
     sys.modules.setdefault("jupyterlab.extensions.pypi", no_manager)
-    from jupyterlab.labapp import LabApp
+    from jupyterlab.labapp import LabApp  # noqa: PLC0415 - only after these preparations
 
     return LabApp
 
@@ -264,8 +264,6 @@ def serve_jupyterlab(
 
 def run_server(application: Any, arguments: list[str], log: Path, on_ready: Callable[[], None]) -> None:
     """Run a Jupyter application class until it is stopped. Raise CourseError if it doesn't start."""
-    from jupyter_server.serverapp import ServerApp
-
     # Jupyter's own handler would catch SIGTERM while extensions are loading, and exit as if successful.
     ServerApp.init_signal = lambda _server: None  # type: ignore[method-assign, assignment]
     try:
@@ -395,8 +393,6 @@ def _logging_config(path: Path) -> dict[str, object]:
 
 
 def _can_encrypt() -> bool:
-    import zmq
-
     return bool(zmq.has("curve"))
 
 

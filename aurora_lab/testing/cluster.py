@@ -12,6 +12,7 @@ from functools import cached_property
 from typing import Any
 
 import psycopg
+lazy import pymysql
 
 from aurora_lab.common.home import Home
 from aurora_lab.common.timeouts import wait_or_raise
@@ -306,8 +307,6 @@ class MySqlCluster(ProgramCluster):
 
     def connect(self, host: str = "", **options: Any) -> Any:
         """Connect with PyMySQL to the endpoint's address, verifying TLS. May raise pymysql.Error or OSError."""
-        import pymysql
-
         if (address := endpoint_socket_addresses(self.home).get(host or self.endpoint)) is None:
             raise OSError(f"{host} doesn't resolve to an address yet")
         login = {"user": self.login.user, "password": self._password(), "database": self.login.database}

@@ -9,11 +9,12 @@ import sys
 from collections.abc import Callable, Mapping
 from typing import Any
 
+lazy import psycopg
+lazy from psycopg.conninfo import conninfo_to_dict
+
 
 def install_host_list_support() -> None:
     """Wrap the method through which each of psycopg's connections reads its parameters. Repeating this is harmless."""
-    import psycopg
-
     for connection_class in (psycopg.Connection, psycopg.AsyncConnection):
         method: Any = getattr(connection_class, "_get_connection_params", None)
         if method is not None and method.__module__ != __name__:
@@ -32,8 +33,6 @@ def install_psycopg2_support() -> None:
 
 
 def _wrap(original: Callable[..., Any]) -> Any:
-    from psycopg.conninfo import conninfo_to_dict
-
     def get_connection_params(cls: type, conninfo: str, /, **options: Any) -> Any:
         return original(
             cls, conninfo, **{**options, **_list_addresses(conninfo_to_dict(conninfo, **options))}

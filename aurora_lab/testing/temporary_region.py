@@ -16,6 +16,8 @@ from typing import IO, Any
 
 import psutil
 from filelock import FileLock
+lazy import boto3  # type: ignore[import-untyped]
+lazy from botocore.config import Config
 
 from aurora_lab.common.home import (
     DEFAULT_REGION,
@@ -70,9 +72,6 @@ def aws_client(home: Home, service: str = "rds", region: str = "") -> Any:
 
 @lru_cache(maxsize=16)
 def _cached_client(service: str, region: str, url: str) -> Any:
-    import boto3  # type: ignore[import-untyped]
-    from botocore.config import Config
-
     return boto3.client(
         service,
         region_name=region,

@@ -3,9 +3,12 @@
 import os
 from contextlib import suppress
 
+lazy from jupyterhub.singleuser import extension  # type: ignore[import-untyped]
+
 from aurora_lab.course.places import CourseError
 from aurora_lab.jupyter import server
 from aurora_lab.workshop.client import CLASS_URL_VARIABLE
+lazy from aurora_lab.workshop import reporter
 
 HUB_URL_VARIABLE = "JUPYTERHUB_SERVICE_URL"
 """JupyterHub sets this variable to tell a single-user server where to listen."""
@@ -17,7 +20,7 @@ def serve_for_jupyterhub(session: server.JupyterSession, notebook: str | None) -
     """Run JupyterLab as a JupyterHub single-user server. Raise CourseError on failure."""
     try:
         # Installed only on a hub's machine.
-        from jupyterhub.singleuser import extension  # type: ignore[import-untyped]
+        application = extension.JupyterHubSingleUser
     except ImportError as error:
         raise CourseError(
             "JupyterHub started this command, but the package jupyterhub is not installed with aurora-lab. "
@@ -29,15 +32,13 @@ def serve_for_jupyterhub(session: server.JupyterSession, notebook: str | None) -
     os.environ["PIP_TARGET"] = str(packages)
     os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [str(packages), os.environ.get("PYTHONPATH")]))
     server.import_lab_app()
-    from aurora_lab.workshop import reporter  # needs JupyterLab's modules
-
     reporters = [reporter.__name__] if CLASS_URL_VARIABLE in os.environ else []
     arguments = server.common_server_arguments(session, notebook, "jupyterhub", *reporters)
     if reporters:
         replaced = ("--ServerApp.default_url=", "--LabApp.default_url=")
         arguments = [argument for argument in arguments if not argument.startswith(replaced)]
         arguments += [f"{option}/aurora-lab/start" for option in replaced]
-    server.run_server(extension.JupyterHubSingleUser, arguments, session.log, lambda: None)
+    server.run_server(application, arguments, session.log, lambda: None)
     if reporters:
         with suppress(CourseError, OSError):  # What the hub misses now is sent at the next start.
             reporter.get_reporter().report()

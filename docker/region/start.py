@@ -21,6 +21,7 @@ from typing import Any
 import click
 import psycopg
 from psycopg import sql
+lazy import boto3
 
 from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.common.home import DEFAULT_REGION, DUMMY_KEY, DUMMY_SECRET, Home
@@ -113,8 +114,6 @@ def start_region_and_load_boto3(home: Home, cluster: str, *, publish: bool) -> i
     """
     with ThreadPoolExecutor(1) as executor:
         future = executor.submit(start_region, home, cluster, publish=publish)
-        import boto3
-
         boto3.client("rds", DEFAULT_REGION, aws_access_key_id=DUMMY_KEY, aws_secret_access_key=DUMMY_SECRET)
         return future.result()
 

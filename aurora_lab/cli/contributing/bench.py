@@ -33,6 +33,7 @@ from aurora_lab.harness.bench import (
 from aurora_lab.harness.bench.region import BenchRegion
 from aurora_lab.harness.bench.report import TABLE_HEADER, ResultRow, format_json, format_row
 from aurora_lab.testing.temporary_region import temporary_home
+lazy from aurora_lab.harness.bench.grade import run_grading_benchmark
 
 SUITES = ("lab", "grade")
 BENCHMARKS: dict[str, Callable[[BenchRegion], Iterable[ResultRow]]] = {
@@ -103,8 +104,6 @@ def bench_command(
             )
         if large:
             raise click.UsageError("--large is for the lab. For `bench grade`, raise --count.")
-        from aurora_lab.harness.bench.grade import run_grading_benchmark
-
         sys.exit(run_grading_benchmark(count, as_json, sandbox))
 
     for name in ("count", "sandbox"):

@@ -19,6 +19,14 @@ from aurora_lab.course.records.checkpoint_record import record_checkpoint
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.course.workspace import Workspace, find_lesson
+lazy from aurora_lab.course.checkpoints import checkpoint
+lazy from aurora_lab.course.exercises import load_lesson
+lazy from aurora_lab.course.formats import notebooks
+lazy from aurora_lab.course.formats.editions import read_edition, select_edition_of_file
+lazy from aurora_lab.course.kernel.kernel_runner import KernelRunner
+lazy from aurora_lab.course.kernel.request_author import lesson_environment
+lazy from aurora_lab.course.lesson_notebooks import find_notebook
+lazy from aurora_lab.workshop.handed_out import find_replay
 
 
 @click.command("checkpoint")
@@ -39,14 +47,6 @@ def checkpoint_command(
 
     To start a lesson over, use `aurora-lab reset LESSON`.
     """
-    from aurora_lab.course.checkpoints import checkpoint
-    from aurora_lab.course.exercises import load_lesson
-    from aurora_lab.course.formats.editions import select_edition_of_file
-    from aurora_lab.course.kernel.kernel_runner import KernelRunner
-    from aurora_lab.course.kernel.request_author import lesson_environment
-    from aurora_lab.course.lesson_notebooks import find_notebook
-    from aurora_lab.workshop.handed_out import find_replay
-
     paths = find_places()
     exercise = lesson if re.fullmatch(r"\d\d?\.\d+", lesson) else ""
     selected_lesson = find_lesson(lesson.partition(".")[0] if exercise else lesson)
@@ -104,10 +104,6 @@ def _fill_in_answers(
 
     An unreadable notebook is first replaced with the original.
     """
-    from aurora_lab.course.checkpoints import checkpoint
-    from aurora_lab.course.formats import notebooks
-    from aurora_lab.course.formats.editions import read_edition
-
     now = datetime.now().astimezone()
     original = read_edition(edition, lesson.number)
     try:

@@ -6,7 +6,6 @@ import threading
 from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
@@ -33,9 +32,10 @@ from aurora_lab.course.workspace import Workspace, find_lesson, resolve_workspac
 from aurora_lab.jupyter import server
 from aurora_lab.jupyter.reverse_proxy import detect_reverse_proxy
 lazy from aurora_lab.cli.browser_redirect import open_in_browser
-
-if TYPE_CHECKING:
-    from aurora_lab.course.checkpoints.replay import Replay
+lazy from aurora_lab.cli.learning import single_exercise
+lazy from aurora_lab.course.checkpoints.replay import Replay
+lazy from aurora_lab.course.lesson_notebooks import find_notebook
+lazy from aurora_lab.course.overview import home_page
 
 EXERCISE_PATTERN = r"\d\d?\.\d+"
 EXIT_MESSAGE = "JupyterLab has stopped. The region keeps running; stop it with `aurora-lab stop`."
@@ -89,8 +89,6 @@ def open_command(
         context.activate_region_environment(home, info, Audience.SHELL)
         if not exercise:
             return info.region, notebook, None
-        from aurora_lab.cli.learning import single_exercise  # needs JupyterLab's modules
-
         name, replay = single_exercise.write_exercise_notebook(paths, exercise, folder)
         single_exercise.reset_to_lesson_start(paths, exercise, folder, yes)
         return info.region, name, replay
@@ -141,16 +139,11 @@ def _replay_in_kernel(
     home: Home, session: server.JupyterSession, url: str, notebook: str, replay: Replay | None
 ) -> None:
     if replay:
-        from aurora_lab.cli.learning import single_exercise  # needs JupyterLab's modules
-
         single_exercise.prepare_kernel(home, session, url, notebook, replay)
 
 
 def update_home_page(home: Home, folder: Path, *, hide_answers: bool = False) -> str:
     """Write the learner's home page. Return a message about the review questions that are due."""
-    # Imported late, because it needs modules that JupyterLab has loaded by now.
-    from aurora_lab.course.overview import home_page
-
     with suppress(OSError):  # an unwritable folder is reported elsewhere, and the lesson still opens
         notice, due_message = home_page.write_home_page(home, find_places(), folder)
         if notice:
@@ -171,8 +164,6 @@ def activate_jupyter_session(home: Home, workspace: Path) -> server.JupyterSessi
 
 def locate_notebook(folder: Path, lesson: CatalogEntry) -> str:
     """Return the path of the learner's notebook within their folder."""
-    from aurora_lab.course.lesson_notebooks import find_notebook
-
     return find_notebook(folder, lesson).relative_to(folder).as_posix()
 
 

@@ -9,6 +9,8 @@ from aurora_lab.cli.options import home_option, workspace_option
 from aurora_lab.course.places import CoursePaths, find_places, read_catalog
 from aurora_lab.course.workspace import find_lesson, resolve_workspace
 from aurora_lab.grader.forked import GRADER_MODULES, run_private_fork_server, temporary_folder
+lazy from aurora_lab.cli.learning.points_cards import print_points
+lazy from aurora_lab.course.lesson_notebooks import find_notebooks
 
 
 @click.command("points")
@@ -26,15 +28,11 @@ def points_command(*, notebook: str | None, html: bool, workspace: Path | None) 
     path = _find_notebook(notebook, resolve_workspace(workspace), paths)
     # The fork server takes longest to get ready, so it loads while this process imports and prepares the rest.
     with temporary_folder("class") as folder, run_private_fork_server(folder, *GRADER_MODULES) as fork_server:
-        from aurora_lab.cli.learning.points_cards import print_points
-
         print_points(path, paths, fork_server, html=html)
 
 
 def _find_notebook(name: str | None, folder: Path, paths: CoursePaths) -> Path:
     """Return the named file, or the learner's latest notebook of a lesson. Raise CommandError if there is none."""
-    from aurora_lab.course.lesson_notebooks import find_notebooks
-
     if name is not None:
         if named_file := next((path for path in (Path(name), folder / name) if path.is_file()), None):
             return named_file

@@ -4,6 +4,7 @@ from datetime import datetime
 from pathlib import Path
 
 import click
+lazy from rich.table import Table
 
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
@@ -41,8 +42,6 @@ def print_class_progress(folder: Path) -> None:
 
     Raise CommandError if `folder` contains no learners.
     """
-    from rich.table import Table
-
     homes = {home.parent.name: home for home in sorted(folder.glob("*/region")) if home.is_dir()}
     if not homes:
         raise CommandError(

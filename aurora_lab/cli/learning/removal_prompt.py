@@ -1,20 +1,15 @@
 """Asks in the terminal before a lesson's clusters are removed."""
 
-from typing import TYPE_CHECKING
-
 import click
 
 from aurora_lab.cli import context
 from aurora_lab.course.kernel.kernel_connection import print_to_stderr
-
-if TYPE_CHECKING:
-    from aurora_lab.course.exercises import Lesson
+lazy from aurora_lab.course.checkpoints import cluster_removal
+lazy from aurora_lab.course.exercises import Lesson
 
 
 def remove_lessons_clusters(lesson: Lesson, yes: bool) -> None:
     """Ask, and remove what a lesson has made. Raise CourseError and CommandError."""
-    from aurora_lab.course.checkpoints import cluster_removal
-
     home = context.get_home()
     removal = cluster_removal.plan_lesson_removal(home, lesson)
     if names := ", ".join(removal.names()):

@@ -21,6 +21,8 @@ from aurora_lab.course.records.run_journal import journal_path
 from aurora_lab.course.workspace import Workspace, find_lesson, resolve_workspace, unused_path
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.orphans import stop_orphans
+lazy from aurora_lab.course.lesson_notebooks import find_notebook
+lazy from aurora_lab.course.overview import home_page
 
 
 @click.command("reset")
@@ -44,9 +46,6 @@ def reset_command(lesson: str | None, yes: bool, workspace: Path | None) -> None
 
 def reset_lesson(lesson: CatalogEntry, workspace: Workspace) -> None:
     """Reset a lesson's notebook and its recorded progress, and back up both. Raise OSError on failure."""
-    from aurora_lab.course.lesson_notebooks import find_notebook
-    from aurora_lab.course.overview import home_page
-
     now = datetime.now().astimezone()
     own = find_notebook(workspace.folder, lesson)
     is_elsewhere = own.exists() and own != workspace.folder / lesson.path.name

@@ -1,6 +1,8 @@
 """`aurora-lab review`: asks the spaced-repetition questions that are due."""
 
 import click
+lazy from rich.markdown import Markdown
+lazy from rich.theme import Theme
 
 from aurora_lab.cli import context
 from aurora_lab.cli.options import home_option
@@ -17,9 +19,6 @@ def review_command() -> None:
     These are the lessons' predictions. Each is repeated just before most people would forget the answer: first after
     days, then after weeks and months. A wrong answer costs nothing.
     """
-
-    from rich.markdown import Markdown
-    from rich.theme import Theme
 
     console = context.make_console()
     # Rich's default style gives code a black background, even in a light terminal.

@@ -12,6 +12,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 import click
+lazy from rich.markdown import Markdown
 
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
@@ -168,8 +169,6 @@ def _print_report(text: str) -> None:
     if not sys.stdout.isatty():
         click.echo(text, nl=False)
         return
-    from rich.markdown import Markdown
-
     for number, section in enumerate(re.split(r"((?:^    .*\n)+)", text, flags=re.MULTILINE)):
         if number % 2:  # print commands verbatim, because Rich's line breaks would prevent copying
             click.echo(section)

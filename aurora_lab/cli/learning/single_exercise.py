@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import click
+lazy from jupyter_client.blocking.client import BlockingKernelClient
 
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.learning.removal_prompt import remove_lessons_clusters
@@ -57,8 +58,6 @@ def reset_to_lesson_start(paths: CoursePaths, exercise: str, folder: Path, yes: 
 
 def prepare_kernel(home: Home, session: JupyterSession, url: str, name: str, replay: Replay) -> None:
     """Run the cells in the kernel that the notebook will attach to. Raises CommandError."""
-    from jupyter_client.blocking.client import BlockingKernelClient  # JupyterLab has loaded it by now
-
     kernel_id = _ensure_kernel(session, url, name)
     client: Any = BlockingKernelClient(connection_file=str(session.runtime_dir / f"kernel-{kernel_id}.json"))
     client.load_connection_file()

@@ -6,7 +6,6 @@ from contextlib import suppress
 from datetime import datetime
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
@@ -18,9 +17,17 @@ from aurora_lab.cli.options import home_option, startup_options, workspace_optio
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.places import CatalogEntry, CoursePaths, find_places
 from aurora_lab.course.workspace import Workspace
-
-if TYPE_CHECKING:
-    from aurora_lab.course.watch.watch_loop import WatchLoop
+lazy from aurora_lab.course.checking.checker import CheckerClient, CheckerUnavailableError
+lazy from aurora_lab.course.formats import notebooks
+lazy from aurora_lab.course.formats.editions import read_edition, read_solution, select_edition_of_file
+lazy from aurora_lab.course.formats.plaintext import notebook_to_text
+lazy from aurora_lab.course.kernel.kernel_runner import KernelRunner
+lazy from aurora_lab.course.kernel.request_author import lesson_environment
+lazy from aurora_lab.course.lesson_notebooks import find_notebook
+lazy from aurora_lab.course.records.lesson_record import LessonRecord
+lazy from aurora_lab.course.records.progress import ProgressLog
+lazy from aurora_lab.course.watch.file_watcher import LessonFileWatcher
+lazy from aurora_lab.course.watch.watch_loop import TerminalLab, WatchContext, WatchLoop
 
 POLL_SECONDS = 0.15
 """How often to check whether the file was saved."""
@@ -58,19 +65,6 @@ def watch_command(
 
 
 def _watch_lesson(paths: CoursePaths, lesson: CatalogEntry, workspace: Workspace, text: bool) -> None:
-    # These imports are slow, so they come after the region's start.
-    from aurora_lab.course.checking.checker import CheckerClient, CheckerUnavailableError
-    from aurora_lab.course.formats import notebooks
-    from aurora_lab.course.formats.editions import read_edition, read_solution, select_edition_of_file
-    from aurora_lab.course.formats.plaintext import notebook_to_text
-    from aurora_lab.course.kernel.kernel_runner import KernelRunner
-    from aurora_lab.course.kernel.request_author import lesson_environment
-    from aurora_lab.course.lesson_notebooks import find_notebook
-    from aurora_lab.course.records.lesson_record import LessonRecord
-    from aurora_lab.course.records.progress import ProgressLog
-    from aurora_lab.course.watch.file_watcher import LessonFileWatcher
-    from aurora_lab.course.watch.watch_loop import TerminalLab, WatchContext, WatchLoop
-
     home = context.get_home()
     checker = CheckerClient(home)
     environment = {**os.environ, **lesson_environment(lesson.number)}

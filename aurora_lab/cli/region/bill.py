@@ -27,6 +27,9 @@ from aurora_lab.models.plan import EXAMPLE_PLAN
 from aurora_lab.models.plan_bills import bill_plan
 from aurora_lab.models.plan_table import PlanError
 from aurora_lab.models.price_book import PriceBook, PriceBookError, parse_price_book, price_book
+lazy from aurora_lab.course.views.bill_picture import bill_svg
+lazy from aurora_lab.course.views.cluster_bill import compute_cluster_bill
+lazy from aurora_lab.emulator.client.metering import UnknownClusterError
 
 MAX_FILE_BYTES = 1 << 20
 NOT_UTF8_MESSAGE = "{} is not in UTF-8, which TOML requires. Save it as UTF-8."
@@ -118,10 +121,6 @@ def _bill_plan(file: Path, book: PriceBook, *, is_one_of_several: bool) -> Repor
 def _bill_cluster(cluster: str, book: PriceBook, since: datetime | None, last: float | None) -> Report:
     home = context.get_home()
     info = context.require_running_region(home)
-    # Import these late, because pricing a plan doesn't need them.
-    from aurora_lab.course.views.cluster_bill import compute_cluster_bill
-    from aurora_lab.emulator.client.metering import UnknownClusterError
-
     hours = None if last is None else Fraction(last)
     try:
         result = compute_cluster_bill(home, cluster, book, since=since, last_hours=hours)
@@ -142,8 +141,6 @@ def _bill_cluster(cluster: str, book: PriceBook, since: datetime | None, last: f
 def _output_reports(reports: Sequence[Report], as_json: bool, plot: Path | None) -> None:
     bills = [item for report in reports for item in report.bills]
     if plot is not None:
-        from aurora_lab.course.views.bill_picture import bill_svg
-
         try:
             plot.write_text(bill_svg(bills, None if reports[1:] else reports[0].comparison), encoding="utf-8")
         except OSError as error:

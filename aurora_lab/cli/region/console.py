@@ -14,6 +14,11 @@ from aurora_lab.cli.invocation import print_message
 from aurora_lab.cli.options import aws_region_option, home_option, startup_options
 from aurora_lab.common.browser import can_open_browser
 lazy from aurora_lab.cli.browser_redirect import open_in_browser
+lazy from aurora_lab.console.app import create_app
+lazy from aurora_lab.console.aws import aws_regions
+lazy from aurora_lab.console.host import Host
+lazy from aurora_lab.console.standalone import TokenAuthenticator, serve
+lazy from aurora_lab.course.views.console_map import MAP_NAV_ENTRY, add_map_page
 
 
 @click.command("console")
@@ -30,12 +35,6 @@ def console_command(
     Every action can be shown as AWS CLI and boto3 code. The address, which contains a token, goes to standard output.
     Ctrl-C stops the console, but the region keeps running.
     """
-    from aurora_lab.console.app import create_app
-    from aurora_lab.console.aws import aws_regions
-    from aurora_lab.console.host import Host
-    from aurora_lab.console.standalone import TokenAuthenticator, serve
-    from aurora_lab.course.views.console_map import MAP_NAV_ENTRY, add_map_page
-
     if region is not None and region not in aws_regions():
         raise CommandError(f"AWS has no Region {region!r}. Choose one such as eu-west-1.")
     home = context.get_home()

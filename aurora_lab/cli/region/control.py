@@ -17,6 +17,7 @@ from aurora_lab.emulator.controlplane.orphans import stop_orphans
 from aurora_lab.emulator.controlplane.startup_notices import pop_startup_notices
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.runtime.progress_bar import download_progress
+lazy from aurora_lab.cli.region.status_tables import print_status
 
 
 @click.command("start")
@@ -65,8 +66,6 @@ def status_command(as_json: bool, region: str | None) -> None:
     if as_json:
         click.echo(json.dumps(state, indent=2))
         return
-    from aurora_lab.cli.region.status_tables import print_status
-
     print_status(state, context.make_console())
     if bar := download_progress():
         click.echo(bar, err=True)

@@ -22,6 +22,8 @@ from pathlib import Path
 
 import click
 import psutil
+lazy from rich.table import Table
+lazy from rich.text import Text
 
 import aurora_lab
 from aurora_lab.cli import context, small_install
@@ -47,6 +49,7 @@ from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ToolError
 from aurora_lab.emulator.runtime.binaries import BIN_VARIABLE, find_binaries, parse_version_output
 from aurora_lab.emulator.runtime.errors import IpcLimitError
 from aurora_lab.emulator.runtime.sysv_limits import require_room_for_server
+lazy from aurora_lab.emulator.runtime.select import select_runtime
 
 MIN_AWS_CLI_V1 = (1, 46)
 COURSE_CHECKS = frozenset({"JupyterLab", "Browser"})
@@ -161,8 +164,6 @@ def check_postgresql(home: Home) -> Finding:
 
 def check_containers(home: Home) -> Finding:
     """If the home's servers run in containers, which are optional, run a program in one."""
-    from aurora_lab.emulator.runtime.select import select_runtime
-
     advice = "The lab does not need Docker: it runs PostgreSQL by itself."
     info = home.info()
     if info and info.runtime == "embedded":
@@ -423,9 +424,6 @@ def doctor_command(as_json: bool) -> None:
 
 
 def _print_findings(findings: list[Finding]) -> None:
-    from rich.table import Table
-    from rich.text import Text
-
     table = Table(box=None, padding=(0, 2), header_style="dim")
     for heading in ("", "check", "what was found, and what to do"):
         table.add_column(heading, overflow="fold")

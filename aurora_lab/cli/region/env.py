@@ -9,6 +9,7 @@ import shlex
 import sys
 
 import click
+lazy import psutil
 
 from aurora_lab.cli import context
 from aurora_lab.cli.invocation import print_message
@@ -82,8 +83,6 @@ def format_shell_commands(change: EnvironmentChange, shell: str) -> str:
 
 def detect_shell() -> str:
     """Return the nearest shell among this process's ancestors."""
-    import psutil
-
     try:
         names = [process.name() for process in psutil.Process().parents()]
     except psutil.Error:

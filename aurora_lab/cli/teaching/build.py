@@ -8,6 +8,16 @@ import click
 
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.course.places import CourseError, CoursePaths, find_places
+lazy from aurora_lab.authoring import animation as readme_animation
+lazy from aurora_lab.authoring.build import build_lesson_files
+lazy from aurora_lab.authoring.generated_blocks import update_generated_blocks
+lazy from aurora_lab.authoring.handout import write_handout, write_personal_handouts
+lazy from aurora_lab.authoring.kit import write_kit
+lazy from aurora_lab.authoring.notes import format_instructor_notes
+lazy from aurora_lab.course.exercises import load_lesson
+lazy from aurora_lab.course.formats.lesson_source import SourceError, read_source
+lazy from aurora_lab.grader.submissions.roster import RosterError, read_roster
+lazy from aurora_lab.grader.submissions.uploads import describe_upload, read_upload_paths, write_upload_zip
 
 
 @click.command("build")
@@ -29,14 +39,8 @@ def build_command(
     are tried on the wrong answers, and on the previous edition's solution. The workshop agendas and the README's links
     are updated, too.
     """
-    from aurora_lab.authoring.build import build_lesson_files
-    from aurora_lab.authoring.generated_blocks import update_generated_blocks
-    from aurora_lab.course.formats.lesson_source import SourceError
-
     paths = find_places()
     if film:
-        from aurora_lab.authoring import animation as readme_animation
-
         for target in readme_animation.write_animation(paths):
             click.echo(f"Wrote {target}.")
         return
@@ -61,10 +65,6 @@ def build_command(
 @click.argument("lesson")
 def notes_command(lesson: str) -> None:
     """Print the instructor's notes of LESSON (a number) as Markdown: tasks, minutes, answers, known mistakes."""
-    from aurora_lab.authoring.notes import format_instructor_notes
-    from aurora_lab.course.exercises import load_lesson
-    from aurora_lab.course.formats.lesson_source import SourceError, read_source
-
     paths = find_places()
     (number,) = _resolve_lesson_numbers(paths, (lesson,))
     try:
@@ -92,9 +92,6 @@ def kit_command(folder: Path, lessons: tuple[str, ...], start: datetime | None) 
     the welcome and the closing. LESSON is a number. An alternative takes its lesson's place on the agenda, as 19 does
     for 05. The default is all lessons.
     """
-    from aurora_lab.authoring.kit import write_kit
-    from aurora_lab.course.formats.lesson_source import SourceError
-
     paths = find_places()
     offered = paths.course.paths
     if (folder.name.isdecimal() or (str(folder) in offered and not lessons)) and not folder.exists():
@@ -144,14 +141,6 @@ def kit_command(folder: Path, lessons: tuple[str, ...], start: datetime | None) 
 )
 def handout_command(folder: Path, roster_file: Path | None, seed: str, like: Path | None) -> None:
     """Write a copy of the course for a graded class to a new FOLDER, without solutions, notes or wrong answers."""
-    from aurora_lab.authoring.handout import write_handout, write_personal_handouts
-    from aurora_lab.grader.submissions.roster import RosterError, read_roster
-    from aurora_lab.grader.submissions.uploads import (
-        describe_upload,
-        read_upload_paths,
-        write_upload_zip,
-    )
-
     if bool(roster_file) != bool(seed):
         raise CommandError(
             "--roster and --seed must be used together, because they determine which names each learner gets."

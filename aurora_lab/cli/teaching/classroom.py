@@ -36,6 +36,7 @@ from aurora_lab.workshop.progress import (
     read_class_status,
 )
 from aurora_lab.workshop.store import MOVE_FILE, REPORTS_FOLDER
+lazy from aurora_lab.workshop.attendance import write_attendance
 
 DEFAULT_WORKSHOP_FOLDER = "~/aurora-workshop"
 POLL_SECONDS = 1.0
@@ -206,8 +207,6 @@ def _collect_notebooks(file: Path, hub: str, homes: dict[str, Home]) -> None:
 
 def _write_attendance_csv(file: Path, homes: dict[str, Home], lesson: str) -> None:
     """Write each learner's attendance and solved exercises. Raise CommandError if the file can't be written."""
-    from aurora_lab.workshop.attendance import write_attendance
-
     entries = [find_lesson(lesson)] if lesson else read_catalog(find_places().lessons)
     try:
         write_attendance(file, homes, entries, include_shift=not lesson)

@@ -31,6 +31,15 @@ from aurora_lab.course.kernel.notebook_name import (
     is_notebook_lost,
     possible_paths,
 )
+lazy from aurora_lab.common.home import Home, default_home
+lazy from aurora_lab.course.display import error_advice
+lazy from aurora_lab.course.exercises import Lesson, load_lesson
+lazy from aurora_lab.course.kernel.bash_magic import accept_lab_option
+lazy from aurora_lab.course.kernel.console_calls import CallSkipper
+lazy from aurora_lab.course.kernel.kernel_environment import disconnect_from_account
+lazy from aurora_lab.course.kernel.rerun.lesson_cells import LessonCells
+lazy from aurora_lab.course.kernel.rerun.runner import CellRunner
+lazy from aurora_lab.course.places import CourseError, find_places
 
 CHECK_CALL = re.compile(r"""\blab\.check\(\s*["']\d\d\.\d+["']""")
 
@@ -56,9 +65,6 @@ def load_ipython_extension(shell: Any) -> None:
 
     @cache
     def get_call_skipper() -> Any:
-        from aurora_lab.common.home import Home, default_home
-        from aurora_lab.course.kernel.console_calls import CallSkipper
-
         return CallSkipper(shell, Home(default_home()))
 
     def skip_console_calls(lines: list[str]) -> list[str]:
@@ -89,8 +95,6 @@ def is_lesson_notebook(path: Path) -> bool:
 def _explain_errors(shell: Any) -> None:
     """Add advice to errors, if a person is at this kernel. Graders and nbval don't name their notebook."""
     if find_notebook_name(shell.user_ns):
-        from aurora_lab.course.display import error_advice
-
         error_advice.shorten_script_tracebacks()
         error_advice.show_advice_after_errors(
             shell, lambda: _read_lesson_cells(Path(find_notebook_name(shell.user_ns)))
@@ -103,17 +107,10 @@ def _start_cell_runner(shell: Any) -> Any:
     path = next((path for path in possible_paths(name) if is_lesson_notebook(path)), None)
     if path is None or not hasattr(shell, "get_parent"):
         return None
-    from aurora_lab.common.home import Home, default_home
-    from aurora_lab.course.kernel.rerun.lesson_cells import LessonCells
-
     try:
         cells = LessonCells(path.absolute())
     except OSError, ValueError:
         return None
-    from aurora_lab.course.exercises import Lesson, load_lesson
-    from aurora_lab.course.kernel.rerun.runner import CellRunner
-    from aurora_lab.course.places import CourseError, find_places
-
     cells.folder = Path.cwd()  # Cells write their files there, even if the notebook has moved.
     lesson = Lesson(cells.lesson)
     with suppress(CourseError):  # `lab.check` says what is wrong with the checks.
@@ -141,8 +138,6 @@ def _is_lesson_by_name(name: str) -> bool | None:
 @cache
 def _all_lesson_cells() -> frozenset[str]:
     """Return the code cells of the lessons in the working folder and of those installed with the lab."""
-    from aurora_lab.course.places import CourseError, find_places
-
     folders = [Path()]
     with suppress(CourseError):
         folders.append(find_places().lessons)
@@ -180,9 +175,6 @@ def _isolate_kernel(shell: Any) -> None:
     if "" in sys.path:
         sys.path.remove("")
         sys.path.append("")
-    from aurora_lab.course.kernel.bash_magic import accept_lab_option
-    from aurora_lab.course.kernel.kernel_environment import disconnect_from_account
-
     disconnect_from_account(os.environ)
     # A startup file may have created a client under a name that lessons also use, such as `rds`.
     for name in list(_non_lab_client_names(shell.user_ns.items())):

@@ -3,6 +3,8 @@
 import sys
 
 from jupyter_client.kernelspec import NATIVE_KERNEL_NAME, KernelSpec, KernelSpecManager
+lazy from ipykernel.kernelapp import launch_new_instance
+lazy from IPython.core.application import SYSTEM_CONFIG_DIRS
 
 from aurora_lab.common.environment import ignore_system_folders
 
@@ -19,8 +21,5 @@ class LabKernelSpecManager(KernelSpecManager):
 
 
 def main() -> None:
-    from ipykernel.kernelapp import launch_new_instance
-    from IPython.core.application import SYSTEM_CONFIG_DIRS
-
     ignore_system_folders(SYSTEM_CONFIG_DIRS)
     launch_new_instance()

@@ -9,6 +9,8 @@ from dataclasses import dataclass, replace
 from datetime import UTC, date, datetime
 from random import Random
 
+lazy import fsrs
+
 from aurora_lab.common.home import Home
 from aurora_lab.common.wording import pluralize
 from aurora_lab.course.exercises import load_lesson
@@ -141,8 +143,6 @@ class ReviewSchedule:
 
 def _next_due_date(events: Sequence[tuple[str, str]]) -> datetime:
     """Compute a question's due date from its history."""
-    import fsrs
-
     # Schedule in whole days from the first review on, and deterministically.
     scheduler = fsrs.Scheduler(learning_steps=(), relearning_steps=(), enable_fuzzing=False)
     card = fsrs.Card(card_id=1)

@@ -3,6 +3,8 @@
 from collections.abc import Callable
 from random import Random
 
+lazy from IPython.display import Markdown, display
+
 from aurora_lab.common.home import Home
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.overview.home_page import refresh_home_page
@@ -81,7 +83,6 @@ def _feedback_card(question: Question, letter: str, days: int) -> Card:
 
 def review_in_notebook(home: Home) -> None:
     """Show each question below the cell, and ask for a letter there. Raises CourseError, OSError."""
-    from IPython.display import Markdown, display
 
     def show(content: Card | str) -> None:
         display(Markdown(content) if isinstance(content, str) else content)  # type: ignore[no-untyped-call]

@@ -2,7 +2,6 @@
 
 import os
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING
 
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.course.display.output import print_line
@@ -10,9 +9,9 @@ from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.replays import format_steps, register_replay
 from aurora_lab.course.scenarios.trials import CREATE_TRIALS_SQL, SEEDS
-
-if TYPE_CHECKING:
-    from aurora_lab.course.scenarios.random_cuts import RandomCuts
+lazy from aurora_lab.course.scenarios.drill_runner import ALLOWED_INCIDENTS, NotebookCluster, run_cell_drill
+lazy from aurora_lab.course.scenarios.random_cuts import RandomCuts
+lazy from aurora_lab.testing.cluster import Login
 
 DRILL_DATABASE = "drill"
 """The program's database. It is recreated for each drill."""
@@ -54,14 +53,6 @@ class DrillScenario(Scenario):
     def _run_drill(
         self, program: str, database: str, incidents: Sequence[str], seeds: Sequence[int]
     ) -> RandomCuts | None:
-        # Imported late, because the drill takes as long to import as the rest of the lab.
-        from aurora_lab.course.scenarios.drill_runner import (
-            ALLOWED_INCIDENTS,
-            NotebookCluster,
-            run_cell_drill,
-        )
-        from aurora_lab.testing.cluster import Login
-
         if not (incidents or seeds) or not ALLOWED_INCIDENTS.keys() >= set(incidents):
             print_line(
                 f"What should happen to {self.cluster.name}? Name one or more of: {', '.join(ALLOWED_INCIDENTS)}."

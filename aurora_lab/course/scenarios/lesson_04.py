@@ -7,6 +7,8 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+lazy from IPython.display import display
+
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.common.lab_events import NodeEvent, parse_fault_event
 from aurora_lab.common.type_aliases import Document
@@ -51,8 +53,6 @@ class StorageScenario(Scenario):
 
     def probe(self) -> None:
         """Try a commit and a query, and show the results below a picture of the storage nodes."""
-        from IPython.display import display
-
         cluster = self.cluster.describe()
         if writer := self._wait_for_writer():
             self.cluster.query("select 1")  # After a failover, this waits for the endpoint to move.

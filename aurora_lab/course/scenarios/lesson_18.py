@@ -9,6 +9,8 @@ from pathlib import Path
 from threading import Event, Thread
 from typing import Any
 
+lazy import pymysql
+
 from aurora_lab.common.timeouts import wait_until
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.display.rows import Row
@@ -184,8 +186,6 @@ class SchoolScenario(Scenario):
 
     def _connect_mysql(self, host: str = "") -> Any:
         """Connect as the master user with `$MYSQL_PWD`. The default host is the writer's instance endpoint."""
-        import pymysql
-
         cluster = self.cluster.describe()
         return pymysql.connect(
             host=host or self._instance_host(),

@@ -12,10 +12,11 @@ from functools import cached_property
 from itertools import cycle, pairwise
 from pathlib import Path
 from time import monotonic, sleep
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import boto3  # type: ignore[import-untyped]
 import psycopg
+lazy from psycopg import Connection
 
 from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.display.output import WithoutTraceback, print_line
@@ -32,9 +33,6 @@ from aurora_lab.course.scenarios.helpers import (
 )
 from aurora_lab.course.scenarios.waiting import find_cluster, poll_while_pending, query_with_retry
 from aurora_lab.course.views import plot_style
-
-if TYPE_CHECKING:
-    from psycopg import Connection
 
 OLD_INSTANCE = "shop-old"
 TRIAL_CLUSTER = "shop-trial"

@@ -3,6 +3,8 @@
 import sys
 from contextlib import suppress
 
+lazy import pymysql
+
 from aurora_lab.common.home import Home
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.display.short_errors import shorten_tracebacks
@@ -27,8 +29,6 @@ class MySqlHelpers:
 
         With `needed`, a failure also says that the lesson can't be done without it.
         """
-        import pymysql
-
         shorten_tracebacks(pymysql.Error)
         info = self._home.info()
         if info is not None and not info.token:

@@ -20,6 +20,7 @@ from aurora_lab.course.views.failover_player import player_state
 from aurora_lab.course.views.map_frames import STOPPED, Frame, FrameSequence
 from aurora_lab.course.views.map_model import LiveState, select_databases
 from aurora_lab.emulator.client.client import RegionError
+lazy from aurora_lab.course.views.map_widget import MapWidget
 
 POLL_SECONDS = 0.25
 IDLE_POLL_SECONDS = 4.0
@@ -157,8 +158,6 @@ class LiveMapManager:
         """Create the widget and start updating it. Return None if widgets can't be shown."""
         if not can_show_widgets():
             return None
-        from aurora_lab.course.views.map_widget import MapWidget
-
         frames = FrameSequence(state, cluster, rendered)
         widget = MapWidget(shown=frames.last.to_widget_state(), failover=player_state(rendered.failover))
 

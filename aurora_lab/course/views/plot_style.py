@@ -6,6 +6,8 @@ the picture to a dark theme.
 
 from typing import Any
 
+lazy from matplotlib import pyplot
+
 GOOD = "#0072b2"
 BAD = "#d55e00"
 NEUTRAL = "#6b6b6b"
@@ -18,8 +20,6 @@ LABEL_BOX = {"boxstyle": "round,pad=0.25", "facecolor": "white", "edgecolor": "n
 
 def subplots(rows: int = 1, columns: int = 1, *, height: float = 3.2, **options: Any) -> tuple[Any, Any]:
     """Return a figure and its axes. `height` is the figure's, in inches. `options` go to `pyplot.subplots`."""
-    from matplotlib import pyplot
-
     figure, axes = pyplot.subplots(
         rows, columns, **{"figsize": (WIDTH_INCHES, height), "layout": "constrained", **options}
     )
@@ -72,8 +72,6 @@ def mark_span(axes: Any, start: Any, end: Any, text: str) -> None:
 
 def show(figure: Any) -> None:
     """Display the figure. Labeled series get a legend below it, where it hides no data, unless there is one."""
-    from matplotlib import pyplot
-
     handles_by_label: dict[str, Any] = {}
     for axes in figure.axes:
         if axes.get_legend() is None:

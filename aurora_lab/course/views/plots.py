@@ -6,6 +6,8 @@ The PNG is included for front ends without HTML.
 import struct
 from typing import Any
 
+lazy from IPython.core.pylabtools import print_figure
+
 from aurora_lab.course.display.cards import MimeBundle
 from aurora_lab.course.views.drawing import html_image
 
@@ -24,8 +26,6 @@ def register_plot_formatter(shell: Any) -> None:
 
 def figure_mime_bundle(figure: Any) -> MimeBundle:
     """Return the figure as an HTML image by MIME type, or {} for an empty figure."""
-    from IPython.core.pylabtools import print_figure  # IPython is present wherever a figure is shown
-
     png = print_figure(figure, "png", dpi=PIXEL_RATIO * figure.dpi)  # type: ignore[no-untyped-call]
     if png is None:
         return {}

@@ -21,6 +21,8 @@ from functools import partial
 from typing import Any
 from urllib.parse import urlsplit
 
+lazy from awscli.customizations.commands import BasicCommand  # type: ignore[import-untyped]
+
 from aurora_lab.common.advice import read_advice
 
 ENDPOINT_VARIABLE = "AWS_ENDPOINT_URL"
@@ -112,8 +114,6 @@ def _clear_endpoint_override(parsed_globals: Any, **_: Any) -> None:
 
 
 def _add_token_commands(command_table: dict[str, Any], session: Any, **_: Any) -> None:
-    from awscli.customizations.commands import BasicCommand  # type: ignore[import-untyped]
-
     class TokenCommand(BasicCommand):  # type: ignore[misc]
         """`aws dsql generate-db-connect-…-auth-token`."""
 

@@ -28,6 +28,10 @@ from aurora_lab.common.python_path import find_conflicting_folders
 from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.client.moved_environment import repair_scripts
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
+lazy from aurora_lab.emulator.runtime import shims
+lazy from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+lazy from aurora_lab.emulator.runtime.binaries import client_bin_folder
+lazy from aurora_lab.emulator.runtime.mysql.binaries import is_installed
 
 MYSQL_PROGRAMS = ("mysql", "mysqldump")
 MYSQL_CLIENT_MODULE = "aurora_lab.testing.mysql_client"
@@ -116,8 +120,6 @@ def _merge_section(text: str, header: str, lines: str) -> str:
 
 def write_mysql_launchers(folder: Path) -> None:
     """Write the launchers into an existing folder, if MySQL is installed. Raise OSError."""
-    from aurora_lab.emulator.runtime.mysql.binaries import is_installed
-
     if not is_installed(DEFAULT_VERSION):
         return
     for program in MYSQL_PROGRAMS:
@@ -126,11 +128,6 @@ def write_mysql_launchers(folder: Path) -> None:
 
 
 def _write_psql_launcher(folder: Path) -> None:
-    # Every command imports this module, and few need these.
-    from aurora_lab.emulator.runtime import shims
-    from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-    from aurora_lab.emulator.runtime.binaries import client_bin_folder
-
     prefix = REPEAT_HOSTADDR
     if (library := shims.compiled_libraries().get("host_lists")) and ":" not in str(library):
         prefix = PRELOAD_HOST_LISTS.format(folder=shlex.quote(str(library.parent)), name=library.name)

@@ -7,7 +7,7 @@ import re
 from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
 from operator import itemgetter
-from typing import Any, ClassVar, cast
+from typing import Any, cast
 
 from aurora_lab.emulator.controlplane.api.errors import (
     aws_error,
@@ -45,6 +45,9 @@ from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.statuses import FAILED_STATUSES
 from aurora_lab.emulator.controlplane.state.validation import require_not_replica
 from aurora_lab.emulator.controlplane.store import Document, pick_fields
+lazy from aurora_lab.emulator.controlplane.clusters.deletion import ClusterDeletionActions
+lazy from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions
+lazy from aurora_lab.emulator.controlplane.clusters.restores import CLONE, ClusterRestoreActions
 
 FIELDS_FROM_CLUSTER = (
     "DBClusterParameterGroup",
@@ -124,8 +127,6 @@ class BranchController(ReconcilingComponent):
     deleting     delete the clone and its instance         (removed)
     """
 
-    action_classes: ClassVar[Sequence[str]] = ("aurora_lab.emulator.controlplane.branches:BranchActions",)
-
     def __init__(self, region: RegionState) -> None:
         super().__init__(region, "branches", POLL_SECONDS)
 
@@ -153,9 +154,6 @@ class BranchController(ReconcilingComponent):
 
     def _advance_creation(self, branch: Branch, cluster: Cluster | None) -> None:
         """Run the next step of the creation. The reconcile loop retries an API error, and logs it once."""
-        from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions
-        from aurora_lab.emulator.controlplane.clusters.restores import CLONE, ClusterRestoreActions
-
         region = self.region
         private = branch["_lab"]
         name = private["cluster"]
@@ -195,8 +193,6 @@ class BranchController(ReconcilingComponent):
                 self._set_status(branch, "available")
 
     def _advance_deletion(self, branch: Branch, cluster: Cluster | None) -> None:
-        from aurora_lab.emulator.controlplane.clusters.deletion import ClusterDeletionActions
-
         region = self.region
         if cluster is None:
             with region.store.transaction():

@@ -18,11 +18,11 @@ import sys
 import threading
 from collections.abc import Callable
 from functools import partial
-from importlib import import_module
 from pathlib import Path
 from typing import Any
 
 import psutil
+lazy import psycopg
 
 from aurora_lab.common.disk import is_disk_full_error
 from aurora_lab.common.home import Home, RegionInfo, derive_fault_key
@@ -42,9 +42,11 @@ from aurora_lab.emulator.endpoints.router import PortTakenError
 from aurora_lab.emulator.runtime import embedded
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
 from aurora_lab.emulator.runtime.files import ServerUser
-from aurora_lab.emulator.runtime.lazy_imports import psycopg
 from aurora_lab.emulator.runtime.processes import is_alive
 from aurora_lab.emulator.runtime.select import read_chosen_runtime, select_runtime
+lazy from aurora_lab.emulator.controlplane.api.server import HttpServer, start_http_server
+lazy from aurora_lab.emulator.controlplane.interfaces import HttpApplications
+lazy from aurora_lab.emulator.controlplane.rds_api.provider import RdsProvider
 
 log = logging.getLogger(__name__)
 
@@ -222,10 +224,7 @@ def _restrict_to_owner(home: Home) -> None:
 def _start_http_server(
     region: Region, runtime_reason: str, stopping: threading.Event, stack: contextlib.ExitStack
 ) -> RegionInfo:
-    # Imported late, so that the clusters' servers start in the meantime.
-    from aurora_lab.emulator.controlplane.api.server import HttpServer, start_http_server
-    from aurora_lab.emulator.controlplane.interfaces import HttpApplications
-
+    # The API is imported only here, so that the clusters' servers start in the meantime.
     applications = HttpApplications(region, runtime_reason, release_version, stopping.set)
     if published := region.frontend.published:
         try:
@@ -254,7 +253,7 @@ def _start_http_server(
 
 
 def _preload_rds_api() -> None:
-    import_module("aurora_lab.emulator.controlplane.rds_api.provider")
+    _ = RdsProvider  # the first use imports it
     psycopg.pq.version()
 
 

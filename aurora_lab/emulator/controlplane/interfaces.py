@@ -1,38 +1,47 @@
 """Builds each Region's HTTP application: the AWS services and the lab API, all on one port."""
 
 import threading
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from functools import partial
-from pkgutil import resolve_name
 from typing import Any, Final, NamedTuple
 
 from aurora_lab.emulator.controlplane.api.access_control import GuestList
 from aurora_lab.emulator.controlplane.api.application import ApiApplication, LazyServiceMap
 from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots
-from aurora_lab.emulator.controlplane.components import COMPONENTS
+from aurora_lab.emulator.controlplane.clusters.stopping import wake_encrypted_databases
 from aurora_lab.emulator.controlplane.lab_api.api import LabApi
 from aurora_lab.emulator.controlplane.moto.mount import MotoMount
 from aurora_lab.emulator.controlplane.notifications.publisher import EventPublisher
+from aurora_lab.emulator.controlplane.proxies.controller import export_proxy_logs
 from aurora_lab.emulator.controlplane.region import Region
-from aurora_lab.emulator.controlplane.state.component import Component
+from aurora_lab.emulator.controlplane.secrets_manager import sync_secrets_to_moto
+from aurora_lab.emulator.controlplane.server_logs.actions import export_server_logs
 from aurora_lab.emulator.controlplane.state.outages import is_region_down
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document
+lazy from aurora_lab.emulator.controlplane.autoscaling.provider import ScalingProvider
+lazy from aurora_lab.emulator.controlplane.cloudwatch.provider import CloudWatchProvider
+lazy from aurora_lab.emulator.controlplane.data_api.provider import DataApiProvider
+lazy from aurora_lab.emulator.controlplane.dsql.provider import DsqlProvider
+lazy from aurora_lab.emulator.controlplane.insights.provider import InsightsProvider
+lazy from aurora_lab.emulator.controlplane.rds_api.provider import RdsProvider
+lazy from aurora_lab.emulator.controlplane.savepoints.api import SavepointApi
+lazy from aurora_lab.emulator.controlplane.tagging import TaggingProvider
 
 MAX_HELD_RESPONSES = 32
 """How many waiter calls may be held open at once, across all Regions. The HTTP server has more threads than this."""
 
 
-_PROVIDER_PATHS: Final = {
-    "rds": "aurora_lab.emulator.controlplane.rds_api.provider:RdsProvider",
-    "application-autoscaling": "aurora_lab.emulator.controlplane.autoscaling.provider:ScalingProvider",
-    "cloudwatch": "aurora_lab.emulator.controlplane.cloudwatch.provider:CloudWatchProvider",
-    "dsql": "aurora_lab.emulator.controlplane.dsql.provider:DsqlProvider",
-    "rds-data": "aurora_lab.emulator.controlplane.data_api.provider:DataApiProvider",
-    "pi": "aurora_lab.emulator.controlplane.insights.provider:InsightsProvider",
-    "resourcegroupstaggingapi": "aurora_lab.emulator.controlplane.tagging:TaggingProvider",
+_PROVIDER_LOADERS: Final[Mapping[str, Callable[[], type]]] = {
+    "rds": lambda: RdsProvider,
+    "application-autoscaling": lambda: ScalingProvider,
+    "cloudwatch": lambda: CloudWatchProvider,
+    "dsql": lambda: DsqlProvider,
+    "rds-data": lambda: DataApiProvider,
+    "pi": lambda: InsightsProvider,
+    "resourcegroupstaggingapi": lambda: TaggingProvider,
 }
-PROVIDERS: Final = LazyServiceMap[type](_PROVIDER_PATHS, lambda name: resolve_name(_PROVIDER_PATHS[name]))
+PROVIDERS: Final = LazyServiceMap[type](_PROVIDER_LOADERS, lambda name: _PROVIDER_LOADERS[name]())
 """The provider classes by botocore service name. Each is imported at its first request."""
 
 
@@ -61,8 +70,6 @@ class HttpApplications:
         self.app = self._get_or_build(first_region).app
 
     def _serve_savepoints(self, body: Document) -> Any:
-        from aurora_lab.emulator.controlplane.savepoints.api import SavepointApi
-
         with self._lock:
             self._savepoints = self._savepoints or SavepointApi(
                 self._regions.first, lambda region: self._get_or_build(region).moto
@@ -90,8 +97,11 @@ class HttpApplications:
             region.account,
             region.name,
             first.moto if first else None,
-            before_hooks=_collect_moto_hooks(region, lambda component: component.before_moto_hooks),
-            after_hooks=_collect_moto_hooks(region, lambda component: component.after_moto_hooks),
+            before_hooks={
+                "secretsmanager": partial(sync_secrets_to_moto, region),
+                "logs": partial(_export_logs, region),
+            },
+            after_hooks={"kms": partial(wake_encrypted_databases, region)},
             long_poll_slots=self._long_poll_slots,
             persist_in=region,
         )
@@ -111,17 +121,6 @@ class HttpApplications:
         return _RegionServices(app, lab_api, moto)
 
 
-def _collect_moto_hooks(
-    region: RegionState, get_hooks: Callable[[type[Component]], Mapping[str, str]]
-) -> dict[str, Callable[[Any], None]]:
-    """Return, for each moto service, one function that runs all components' hooks on its backend."""
-    hooks: dict[str, list[str]] = {}
-    for component in COMPONENTS:
-        for service, name in get_hooks(component).items():
-            hooks.setdefault(service, []).append(name)
-    return {service: partial(_run_moto_hooks, names, region) for service, names in hooks.items()}
-
-
-def _run_moto_hooks(hooks: Sequence[str], region: RegionState, backend: Any) -> None:
-    for name in hooks:
-        resolve_name(name)(region, backend)
+def _export_logs(region: RegionState, backend: Any) -> None:
+    export_server_logs(region, backend)
+    export_proxy_logs(region, backend)

@@ -9,7 +9,7 @@ import uuid
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
-from typing import Any, ClassVar
+from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError, invalid_parameter_combination
 from aurora_lab.emulator.controlplane.schema.documents import (
@@ -217,10 +217,6 @@ def modify_password_management(
 
 class PasswordRotator(ReconcilingComponent):
     """Rotates managed master passwords: on schedule in its own thread, and on request through `rotate`."""
-
-    before_moto_hooks: ClassVar[Mapping[str, str]] = {
-        "secretsmanager": "aurora_lab.emulator.controlplane.secrets_manager:sync_secrets_to_moto"
-    }
 
     def __init__(self, region: RegionState) -> None:
         super().__init__(region, "managed passwords", POLL_SECONDS)

@@ -8,6 +8,8 @@ from pathlib import Path
 from aurora_lab.common.home import Home
 from aurora_lab.emulator.runtime import processes
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, Server
+lazy from aurora_lab.emulator.runtime.mysql.server import find_mysql_servers
+lazy from aurora_lab.emulator.runtime.select import select_runtime
 
 STOP_TIMEOUT_SECONDS = 10.0
 
@@ -18,8 +20,6 @@ def stop_orphans(home: Home, runtimes: tuple[str, ...] = ("embedded", "auto")) -
     By default, search both runtimes, because it may be unknown which one the region used. `auto` finds containers if
     there are any.
     """
-    from aurora_lab.emulator.runtime.select import select_runtime  # queries the container engine
-
     for server in find_running_mysql_servers(home.data):  # includes those of templates and other Regions
         server.stop("fast", STOP_TIMEOUT_SECONDS)
     if not home.data.is_dir():
@@ -49,8 +49,6 @@ def kill_orphans(folder: Path) -> None:
 def find_running_mysql_servers(folder: Path) -> list[Server]:
     if not list(processes.scan_command_lines(f"--datadir={folder.resolve()}")):
         return []
-    from aurora_lab.emulator.runtime.mysql.server import find_mysql_servers
-
     return list(find_mysql_servers(folder))
 
 
@@ -59,8 +57,6 @@ def stop_orphaned_mysql_servers(home: Home, known_clusters: Collection[str] = ()
     clusters = home.data.resolve() / "clusters"
     # Look for a MySQL cluster's files first, because scanning all processes is slow.
     if any(clusters.glob("*/volume/seed/ibdata1")):
-        from aurora_lab.emulator.runtime.mysql.server import find_mysql_servers
-
         for server in find_mysql_servers(clusters):
             if server.spec.data.relative_to(clusters).parts[0] not in known_clusters:
                 server.stop(seconds=STOP_TIMEOUT_SECONDS)

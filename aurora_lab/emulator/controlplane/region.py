@@ -53,26 +53,21 @@ from aurora_lab.emulator.endpoints.certificates import CertificateAuthority
 from aurora_lab.emulator.endpoints.dns import Record
 from aurora_lab.emulator.endpoints.names import RDS_DOMAIN
 from aurora_lab.emulator.runtime.base import Runtime
+lazy from aurora_lab.emulator.controlplane.global_databases import steps as global_steps
+lazy from aurora_lab.emulator.controlplane.rds_instances.steps import reconcile_replication_group
+lazy from aurora_lab.emulator.controlplane.replica_clusters.steps import reconcile_replica_cluster
 
 log = logging.getLogger(__name__)
 
 
 def _create_rds_instance_controller(region: RegionState, resource_id: str) -> RdsInstanceController:
-    # Imported lazily: most regions never have an RDS instance, and start faster without this code.
-    from aurora_lab.emulator.controlplane.rds_instances.steps import reconcile_replication_group
-
     return RdsInstanceController(region, resource_id, next_step=reconcile_replication_group)
 
 
 def _reconcile_cluster(controller: ClusterController, cluster: Cluster) -> bool:
-    # Imported lazily: most regions never have a replica cluster or a global database.
     if is_replica_cluster(cluster):
-        from aurora_lab.emulator.controlplane.replica_clusters.steps import reconcile_replica_cluster
-
         return reconcile_replica_cluster(controller, cluster)
     if global_membership(cluster) is not None:
-        from aurora_lab.emulator.controlplane.global_databases import steps as global_steps
-
         return global_steps.reconcile_cluster_with_global_steps(controller, cluster)
     return reconcile_cluster(controller, cluster)
 

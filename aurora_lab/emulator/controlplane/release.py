@@ -9,6 +9,7 @@ import os
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
+lazy from importlib import metadata
 
 from aurora_lab.emulator.controlplane.schema.documents import REGION
 from aurora_lab.emulator.controlplane.store import Store
@@ -38,8 +39,6 @@ def release_version() -> str:
 
 
 def _distribution_version() -> str:
-    from importlib import metadata
-
     for name in DISTRIBUTIONS:
         with suppress(metadata.PackageNotFoundError):
             return metadata.version(name)

@@ -5,11 +5,12 @@ documents before each request, and actions that only RDS may perform on them are
 """
 
 import functools
-import importlib
 import inspect
 import json
 from collections.abc import Callable
 from typing import Any, Final
+
+lazy from moto.secretsmanager import exceptions as errors
 
 from aurora_lab.emulator.controlplane.managed_passwords import (
     ManagedSecret,
@@ -21,6 +22,7 @@ from aurora_lab.emulator.controlplane.schema.documents import is_instance
 from aurora_lab.emulator.controlplane.state.databases import resource_name
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind
+lazy from aurora_lab.emulator.controlplane.state.rotation_rules import days_between_rotations
 
 RDS_OWNING_SERVICE = "rds"
 """The `owning_service` of managed secrets. They aren't persisted, because they derive from other documents."""
@@ -91,7 +93,6 @@ def _sync_managed_secret(region: RegionState, backend: Any, secret: ManagedSecre
 
 def _intercept_managed_secrets(region: RegionState, backend: Any) -> None:
     """Patch moto's backend so that managed secrets can be rotated but not otherwise changed."""
-    errors = importlib.import_module("moto.secretsmanager.exceptions")
 
     def find_secret(params: Document) -> ManagedSecret | None:
         moto_secret = backend.secrets.get(params["secret_id"])
@@ -111,8 +112,6 @@ def _intercept_managed_secrets(region: RegionState, backend: Any) -> None:
         )
 
     def rotate(secret: ManagedSecret, params: Document) -> Any:
-        from aurora_lab.emulator.controlplane.state.rotation_rules import days_between_rotations
-
         rotator = region.component(PasswordRotator)
         if params.get("rotation_lambda_arn"):
             raise errors.InvalidRequestException("RDS rotates this secret itself, without a Lambda function.")

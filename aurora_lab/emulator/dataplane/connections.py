@@ -10,9 +10,10 @@ from functools import cache
 from time import monotonic
 from typing import TYPE_CHECKING, Any
 
+lazy import psycopg
+
 from aurora_lab.common.cancellation import cancellation_check, raise_if_cancelled
 from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError, not_responding_error
-from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
 ADMIN_USER = "rdsadmin"
 ADMIN_DATABASE = "rdsadmin"

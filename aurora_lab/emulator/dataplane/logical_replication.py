@@ -16,6 +16,9 @@ from contextlib import contextmanager
 from functools import partial
 from typing import Final
 
+lazy import psycopg
+lazy from psycopg import sql
+
 from aurora_lab.emulator.dataplane.configuration import format_conninfo
 from aurora_lab.emulator.dataplane.connections import (
     ADMIN_USER,
@@ -29,7 +32,6 @@ from aurora_lab.emulator.dataplane.template import read_sql_file
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.dataplane.wal import format_lsn
 from aurora_lab.emulator.dataplane.wal_files import read_timeline_ends
-from aurora_lab.emulator.runtime.lazy_imports import psycopg, sql
 
 _DATABASES_SQL = """
     SELECT datname, oid::bigint FROM pg_database

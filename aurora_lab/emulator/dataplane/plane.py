@@ -6,6 +6,8 @@ from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import Any, Protocol
 
+lazy import psycopg
+
 from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.dataplane.cluster_servers import ClusterServers, EventMessages
 from aurora_lab.emulator.dataplane.health_check import LagTracker, WalSample
@@ -24,7 +26,6 @@ from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
 from aurora_lab.emulator.dataplane.write_history import ANY_DATA, Period, Written
 from aurora_lab.emulator.runtime.base import Server, kill_servers_below
 from aurora_lab.emulator.runtime.cancellation import kill_processes_on_path
-from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
 ABORT_READERS_TIMEOUT_SECONDS = 20.0
 

@@ -7,6 +7,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+lazy import psycopg
+
 from aurora_lab.emulator.dataplane import (
     power_cut,
     readers,
@@ -40,7 +42,6 @@ from aurora_lab.emulator.dataplane.volume_monitor import PostgreSqlVolumeMonitor
 from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
 from aurora_lab.emulator.dataplane.wal_archiver import WalArchiver
 from aurora_lab.emulator.runtime.base import Runtime
-from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
 
 class PostgreSqlPlane(ClusterPlane):

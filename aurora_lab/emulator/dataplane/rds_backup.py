@@ -16,6 +16,8 @@ from contextlib import suppress
 from pathlib import Path
 from time import time
 
+lazy import psycopg
+
 from aurora_lab.emulator.dataplane import wal, wal_replay
 from aurora_lab.emulator.dataplane.connections import first_error_line
 from aurora_lab.emulator.dataplane.images import BackupError
@@ -35,7 +37,6 @@ from aurora_lab.emulator.dataplane.wal_files import (
     segment_number,
 )
 from aurora_lab.emulator.runtime.base import Runtime
-from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
 log = logging.getLogger(__name__)
 

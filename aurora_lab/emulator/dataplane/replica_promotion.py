@@ -55,6 +55,7 @@ from aurora_lab.emulator.dataplane.wal_archiver import WalArchiver
 from aurora_lab.emulator.dataplane.wal_files import SEGMENT_PATTERN, parse_timeline
 from aurora_lab.emulator.dataplane.wal_replay import RECOVERY_SIGNAL, REPLAY_STALL_SECONDS
 from aurora_lab.emulator.runtime.base import ToolError
+lazy from aurora_lab.emulator.dataplane.replication_slots import promote_with_slots, read_logical_slots
 
 PLANNED_STOP_SECONDS = 5.0
 """The timeout for a writer's clean stop in a planned failover. It is then killed, which loses no commits."""
@@ -244,8 +245,6 @@ def catch_up_and_promote(
     servers: PostgreSqlServers, target: InstanceSpec, sources: Sequence[Path], writer: str
 ) -> EventMessages:
     """Request a running standby's promotion, after it has replayed `sources`. It gets the dead writer's slots."""
-    from aurora_lab.emulator.dataplane.replication_slots import promote_with_slots, read_logical_slots
-
     name = target.name
     writer_data = servers.layout.data_dir(writer)
     has_slots = writer != name and bool(read_logical_slots(writer_data))

@@ -11,6 +11,8 @@ the old order would miss rows, and PostgreSQL only warns. So it is rebuilt befor
 import logging
 from collections.abc import Mapping
 
+lazy import psycopg
+
 from aurora_lab.emulator.dataplane.connections import AdminConnection, first_error_line
 from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
 from aurora_lab.emulator.dataplane.template import (
@@ -20,7 +22,6 @@ from aurora_lab.emulator.dataplane.template import (
 )
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.runtime import rdsutils
-from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
 SAME_ICU_SQL = """
     SELECT collversion = pg_collation_actual_version(oid) FROM pg_collation

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from filelock import FileLock
+lazy import psycopg
 
 from aurora_lab.common.ports import find_free_port
 from aurora_lab.emulator.dataplane import connections
@@ -26,7 +27,6 @@ from aurora_lab.emulator.dataplane.wal import trim_to_checkpoint
 from aurora_lab.emulator.runtime import locales, rdsutils
 from aurora_lab.emulator.runtime.base import Runtime, Server, ServerSpec, ServerStartError, kill_servers_below
 from aurora_lab.emulator.runtime.extensions import REMOVED_EXTENSIONS
-from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
 PgSettingsRow = dict[str, Any]
 

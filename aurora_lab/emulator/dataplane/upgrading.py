@@ -16,6 +16,9 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from time import time
 
+lazy import psycopg
+lazy from psycopg import sql
+
 from aurora_lab.common.ports import find_free_port
 from aurora_lab.emulator.dataplane import connections, power_cut
 from aurora_lab.emulator.dataplane.configuration import render_pg_hba_conf
@@ -39,7 +42,6 @@ from aurora_lab.emulator.dataplane.wal_replay import read_redo_segment
 from aurora_lab.emulator.runtime import processes, rdsutils
 from aurora_lab.emulator.runtime.base import Runtime, ServerSpec, ToolError, kill_servers_below
 from aurora_lab.emulator.runtime.cancellation import cancel_when
-from aurora_lab.emulator.runtime.lazy_imports import psycopg, sql
 
 UPGRADE_TIMEOUT_SECONDS = 3600.0
 """Generous, because `pg_upgrade` copies all data."""

@@ -12,6 +12,9 @@ from itertools import chain
 from pathlib import Path
 from time import sleep, time
 
+lazy import psycopg
+lazy from psycopg import sql
+
 from aurora_lab.common.timeouts import POLL_SECONDS, StallTimeout
 from aurora_lab.emulator.dataplane import connections, wal, wal_replay
 from aurora_lab.emulator.dataplane.configuration import render_passfile
@@ -40,7 +43,7 @@ from aurora_lab.emulator.dataplane.types import (
 from aurora_lab.emulator.dataplane.volume_size import fingerprint_volume
 from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
 from aurora_lab.emulator.runtime.base import kill_servers_below
-from aurora_lab.emulator.runtime.lazy_imports import psycopg, sql
+lazy from aurora_lab.emulator.dataplane.logical_replication import drop_deployment_objects
 
 GRANT_MASTER_ROLE_SQL = "GRANT rds_superuser TO {} WITH ADMIN OPTION"
 IAM_GRANTORS_SQL = """
@@ -361,8 +364,6 @@ def restore_volume(
     Restartable, because the volume exists only after the final rename. Raise BackupError, ServerStartError, ToolError
     or ClusterError.
     """
-    from aurora_lab.emulator.dataplane.logical_replication import drop_deployment_objects
-
     layout = servers.layout
     runtime = servers.runtime
     if has_volume(servers):

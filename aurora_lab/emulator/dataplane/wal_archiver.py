@@ -34,6 +34,8 @@ from functools import cached_property
 from pathlib import Path
 from time import monotonic, time
 
+lazy import psycopg
+
 from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.dataplane import wal_files, wal_replay
 from aurora_lab.emulator.dataplane.connections import first_error_line
@@ -62,7 +64,6 @@ from aurora_lab.emulator.dataplane.wal_files import (
 )
 from aurora_lab.emulator.runtime.base import kill_servers_below
 from aurora_lab.emulator.runtime.files import supports_reflinks
-from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
 BASE_INTERVAL_BYTES = 128 << 20
 """The approximate maximum amount of WAL between two base backups. Replaying it takes a few seconds."""

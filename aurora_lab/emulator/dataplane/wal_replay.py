@@ -12,6 +12,8 @@ from itertools import chain
 from pathlib import Path
 from secrets import token_hex
 
+lazy import psycopg
+
 from aurora_lab.common.ports import find_free_port
 from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.dataplane import connections, wal, wal_files
@@ -26,7 +28,6 @@ from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
 from aurora_lab.emulator.dataplane.wal_files import HISTORY_PATTERN, parse_timeline, segment_number
 from aurora_lab.emulator.runtime.base import Server, ServerSpec, ServerStartError
-from aurora_lab.emulator.runtime.lazy_imports import psycopg
 from aurora_lab.emulator.runtime.server_log import read_log_from
 
 REPLAY_STALL_SECONDS = 120.0

@@ -3,13 +3,13 @@
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
+
+lazy import psycopg
+lazy from psycopg import sql
 
 from aurora_lab.common.changes import UNREADABLE
-from aurora_lab.emulator.runtime.lazy_imports import psycopg, sql
-
-if TYPE_CHECKING:
-    from aurora_lab.emulator.dataplane.connections import AdminConnection
+lazy from aurora_lab.emulator.dataplane.connections import AdminConnection
 
 Connect = Callable[[str], "psycopg.Connection[Any]"]
 """Connects to a database as the administrator."""

@@ -20,11 +20,11 @@ import threading
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.emulator.endpoints.names import DSQL_DOMAIN, RDS_DOMAIN, dsql_domain, normalize_host
 from aurora_lab.emulator.endpoints.refusal import create_refusal_context
+lazy from aurora_lab.emulator.endpoints import signing
 
 CA_LIFETIME = datetime.timedelta(days=40 * 365)
 SERVER_LIFETIME = datetime.timedelta(days=3 * 365)
@@ -45,9 +45,6 @@ PERMITTED_DOMAINS = (RDS_DOMAIN, DSQL_DOMAIN, "localhost")
 _MAX_CACHED_CONTEXTS = 32
 
 SHARED_CA_FOLDER = "authority"
-
-if TYPE_CHECKING:
-    from aurora_lab.emulator.endpoints import signing
 
 
 @dataclass(frozen=True, slots=True)
@@ -189,8 +186,6 @@ class CertificateAuthority:
     def _create_context(self, name: str) -> ssl.SSLContext:
         if not name:
             return create_refusal_context(self.certificate, self.key)
-        from aurora_lab.emulator.endpoints import signing
-
         addresses = ROUTER_ADDRESSES if name == "localhost" else ()
         try:
             pair = signing.create_server_certificate(
@@ -237,8 +232,6 @@ class CertificateAuthority:
 
     def _read_usable_period(self, certificate: Path, key: Path, names: frozenset[str]) -> UsablePeriod:
         """Return `NEVER_USABLE` if the certificate or its key is invalid, or if it doesn't cover `names`."""
-        from aurora_lab.emulator.endpoints import signing
-
         try:
             pair = signing.CertificatePair(certificate.read_bytes(), key.read_bytes())
             info = signing.inspect_certificate(pair, self.ca_file.read_bytes())
@@ -247,13 +240,9 @@ class CertificateAuthority:
         return _usable_period(info) if names <= info.names else NEVER_USABLE
 
     def _read_ca(self) -> signing.CertificatePair:
-        from aurora_lab.emulator.endpoints import signing
-
         return signing.CertificatePair(self.ca_file.read_bytes(), self.ca_key.read_bytes())
 
     def _create_ca(self, now: datetime.datetime) -> UsablePeriod:
-        from aurora_lab.emulator.endpoints import signing
-
         name = f"Aurora Lab {self.region} Root CA RSA2048 G1"
         pair = signing.create_ca_certificate(name, PERMITTED_DOMAINS, LOOPBACK_NETWORK, CA_LIFETIME, now)
         # No file here needs an fsync, because `ensure_certificates` replaces those that a power cut has damaged.
@@ -262,8 +251,6 @@ class CertificateAuthority:
         return _usable_period(signing.inspect_certificate(pair, pair.certificate))
 
     def _create_server_certificate(self, now: datetime.datetime) -> UsablePeriod:
-        from aurora_lab.emulator.endpoints import signing
-
         pair = signing.create_server_certificate(self._read_ca(), self.server_names(), SERVER_LIFETIME, now)
         write_atomically(self.key, pair.key, mode=0o600)
         write_atomically(self.certificate, pair.certificate, mode=0o644)

@@ -6,9 +6,9 @@ import time
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
+lazy import difflib
 
 from aurora_lab.emulator.endpoints.names import normalize_host
-from aurora_lab.emulator.runtime.lazy_imports import difflib
 
 MAX_SUGGESTIONS = 6
 """The maximum number of existing names that are listed for an unknown one."""

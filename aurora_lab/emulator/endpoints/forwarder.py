@@ -32,14 +32,11 @@ import threading
 from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from aurora_lab.emulator.endpoints.packet_loss import drop_incoming_packets, reset_connection
 from aurora_lab.emulator.endpoints.poller import READ, WRITE, EpollPoller, Poller, create_poller
-
-if TYPE_CHECKING:
-    from aurora_lab.emulator.runtime.relay import Relay
-
+lazy from aurora_lab.emulator.runtime import relay
+lazy from aurora_lab.emulator.runtime.relay import Relay
 
 log = logging.getLogger(__name__)
 
@@ -103,8 +100,6 @@ class Forwarder:
         self._relay: Relay | None = None
         if native and isinstance(self._poller, EpollPoller):
             with suppress(ImportError, OSError):  # ctypes is missing, or the CPU architecture is unsupported
-                from aurora_lab.emulator.runtime import relay
-
                 self._relay = relay.Relay(self._poller.fileno(), self._buffer)
 
     def add_connection(self, client: socket.socket, server: socket.socket, label: str) -> None:

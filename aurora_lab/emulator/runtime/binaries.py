@@ -20,7 +20,7 @@ from aurora_lab.emulator.runtime import package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.downloads import DownloadInterruptedError
 from aurora_lab.emulator.runtime.extensions import patch_extensions, patch_fingerprint
-from aurora_lab.emulator.runtime.lazy_imports import installer
+lazy from aurora_lab.emulator.runtime import installer
 
 BIN_VARIABLE = "AURORA_LAB_PG_BIN"
 CLIENT_BIN_VARIABLE = "AURORA_LAB_CLIENT_BIN"

@@ -43,7 +43,6 @@ from aurora_lab.emulator.runtime.base import (
 from aurora_lab.emulator.runtime.binaries import Binaries, find_binaries
 from aurora_lab.emulator.runtime.cancellation import cancel_when
 from aurora_lab.emulator.runtime.errors import PermanentStartError
-from aurora_lab.emulator.runtime.lazy_imports import nss_wrapper, sysv_limits
 from aurora_lab.emulator.runtime.server_log import (
     HOST,
     open_server_log,
@@ -54,6 +53,7 @@ from aurora_lab.emulator.runtime.server_log import (
 )
 from aurora_lab.emulator.runtime.shims import with_resolver
 from aurora_lab.emulator.runtime.versions import ensure_binaries
+lazy from aurora_lab.emulator.runtime import nss_wrapper, sysv_limits
 lazy from aurora_lab.emulator.runtime.peer_check import with_peer_check
 
 POLL_SECONDS = 0.004

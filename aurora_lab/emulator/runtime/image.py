@@ -16,6 +16,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
+lazy import tarfile
 
 from aurora_lab.emulator.runtime import container_engine, locales
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
@@ -25,7 +26,6 @@ from aurora_lab.emulator.runtime.binaries import (
     parse_version_output,
     tree_fingerprint,
 )
-from aurora_lab.emulator.runtime.lazy_imports import tarfile
 from aurora_lab.emulator.runtime.versions import ensure_binaries
 
 REPOSITORY = "aurora-lab/postgres"

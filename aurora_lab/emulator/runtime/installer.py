@@ -16,6 +16,8 @@ from importlib.machinery import PathFinder
 from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import unquote, urlsplit
+lazy import tomllib
+lazy from importlib import metadata
 
 from aurora_lab.common.environment import PYTHON_COMMAND
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
@@ -117,8 +119,6 @@ def _is_uv(installer: Sequence[str]) -> bool:
 
 def _locate_wheels(installer: Sequence[str], requirements: Path, run: _Run) -> list[_Wheel]:
     """Return the wheels that suit this machine, or none if the installer can't name their URLs and hashes."""
-    import tomllib
-
     with suppress(RuntimeUnavailableError, LookupError, ValueError):
         if _is_uv(installer):
             lock = run([*installer, "compile", *_WHEEL_OPTIONS, "--format", "pylock.toml", str(requirements)])
@@ -200,8 +200,6 @@ def _installer_command() -> list[str]:
 
 def _recorded_installer() -> str:
     """Return the name of the installer in the lab's package metadata, such as `uv` or `pip`."""
-    from importlib import metadata
-
     try:
         return (metadata.distribution("aurora-lab").read_text("INSTALLER") or "").strip()
     except metadata.PackageNotFoundError:

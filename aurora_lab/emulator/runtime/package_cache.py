@@ -24,6 +24,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from time import time
 from typing import NamedTuple
+lazy import tarfile
 
 import platformdirs
 from filelock import BaseFileLock, FileLock
@@ -31,7 +32,8 @@ from filelock import BaseFileLock, FileLock
 from aurora_lab.emulator.runtime import downloads, ownership
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.downloads import DownloadInterruptedError, NoBuildError, download_folder
-from aurora_lab.emulator.runtime.lazy_imports import installer, tarfile
+lazy from aurora_lab.common.environment import PYTHON_COMMAND
+lazy from aurora_lab.emulator.runtime import installer
 
 SHARED_CACHE = Path("/var/lib/aurora-lab")
 """Root's cache folder. The server user and other users can read it."""
@@ -246,8 +248,6 @@ def unpack_conda_archive(archive: PinnedArchive, title: str, staging: Path, targ
 
 
 def _run_conda_forge(arguments: Sequence[str], title: str, staging: Path, target: Path) -> None:
-    from aurora_lab.common.environment import PYTHON_COMMAND
-
     folder = download_folder(target)
     installer.download_package(
         RATTLER_PACKAGE, staging / "library", folder, f"the installer (py-rattler) for {title}"

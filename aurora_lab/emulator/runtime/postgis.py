@@ -23,7 +23,7 @@ from aurora_lab.emulator.runtime import package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.downloads import NoBuildError
 from aurora_lab.emulator.runtime.folder_watcher import FolderWatcher
-from aurora_lab.emulator.runtime.lazy_imports import installer
+lazy from aurora_lab.emulator.runtime import installer
 
 POSTGIS_VERSIONS = {17: "3.6.0", 18: "3.6.3"}
 """The latest PostGIS on conda-forge for each major version of PostgreSQL."""

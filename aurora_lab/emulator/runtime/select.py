@@ -7,6 +7,9 @@ from typing import Literal
 
 from aurora_lab.common.home import Home
 from aurora_lab.emulator.runtime.base import Runtime, RuntimeUnavailableError
+lazy from aurora_lab.emulator.runtime import container_engine, image
+lazy from aurora_lab.emulator.runtime.containers import ContainerRuntime
+lazy from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime
 
 RuntimeName = Literal["auto", "embedded", "containers"]
 RUNTIME_NAMES: tuple[RuntimeName, ...] = ("auto", "embedded", "containers")
@@ -55,8 +58,6 @@ def resolve_auto_runtime(name: str) -> str:
 
 
 def _create_embedded_runtime() -> Runtime:
-    from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime
-
     return EmbeddedRuntime()
 
 
@@ -66,9 +67,6 @@ def _create_container_runtime(home_folder: Path) -> Runtime:
             "Servers in containers need the package testcontainers. Install it, or use the embedded runtime "
             "(`aurora-lab start --runtime embedded`)."
         )
-    # Imported here, because a region starts half a second faster without the Docker client.
-    from aurora_lab.emulator.runtime.containers import ContainerRuntime
-
     return ContainerRuntime(home_folder)
 
 
@@ -81,8 +79,6 @@ def _containers_unavailable_reason() -> str | None:
     """Return why `auto` can't select containers, or None if it can."""
     if not _has_testcontainers():
         return "testcontainers is not installed"
-    from aurora_lab.emulator.runtime import container_engine, image
-
     try:
         client = container_engine.connect(ping_seconds=ENGINE_TIMEOUT_SECONDS)
         try:

@@ -25,6 +25,7 @@ import sys
 import time
 from collections.abc import Callable
 from typing import Any
+lazy from subprocess import DEVNULL, PIPE, Popen
 
 lazy from aurora_lab.grader.sandbox.landlock import KernelConfinement
 
@@ -374,8 +375,6 @@ def other_pids() -> list[int]:
 
 def _query_ps(column: str, *arguments: str) -> list[tuple[int, int]]:
     """Return (pid, value) pairs for a numeric column of `ps`. This is for macOS, which has no /proc."""
-    from subprocess import DEVNULL, PIPE, Popen
-
     try:
         with Popen(["/bin/ps", "-o", f"pid=,{column}=", *arguments], stdout=PIPE, stderr=DEVNULL) as process:
             rows = [line.split() for line in process.stdout or ()]

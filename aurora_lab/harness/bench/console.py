@@ -15,6 +15,8 @@ from importlib.util import find_spec
 from statistics import median
 from typing import Any
 
+lazy from playwright.sync_api import sync_playwright
+
 from aurora_lab.console.app import create_app
 from aurora_lab.console.host import Host
 from aurora_lab.console.standalone import TokenAuthenticator, serve
@@ -78,8 +80,6 @@ def _measure_change(rds: Any, url: str, baseline: float) -> ResultRow:
     chromium = next(filter(None, map(shutil.which, CHROMIUM_NAMES)), None)
     if chromium is None or find_spec("playwright") is None:
         return ResultRow(f"{label}: needs Chromium, and Playwright from the dependency group dev", None)
-    from playwright.sync_api import sync_playwright  # only contributors have it
-
     durations = []
     with sync_playwright() as playwright:
         page = playwright.chromium.launch(executable_path=chromium, args=CHROMIUM_ARGUMENTS).new_page()

@@ -16,6 +16,7 @@ from typing import Any
 import psycopg
 import pymysql
 from pymysql.constants import ER, FIELD_TYPE
+lazy import sqlglot
 
 from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.testing.cluster import MYSQL, POSTGRESQL, ProgramCluster
@@ -59,8 +60,6 @@ def read_queries(argument: str, engine: str = POSTGRESQL) -> list[str]:
 
 def _split_queries(text: str, engine: str) -> list[str]:
     """Return slices of the text, so that the server gets each query as it was written. May raise ValueError."""
-    import sqlglot
-
     try:
         # The line break ends a last comment.
         tokens = sqlglot.tokenize(f"{text}\n;", DIALECTS[engine])

@@ -17,15 +17,14 @@ from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler
 from itertools import count
 from socketserver import ThreadingTCPServer
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from aurora_lab.common.environment import isolated_environment
 from aurora_lab.common.type_aliases import Document
 from aurora_lab.testing.temporary_region import start_region_in_background
-
-if TYPE_CHECKING:
-    from aurora_lab.testing.leasing.aws import AwsLeaseProvider
-    from aurora_lab.testing.leasing.local import LocalLeaseProvider
+lazy from aurora_lab.testing.drill.incidents import UnsupportedIncidentError
+lazy from aurora_lab.testing.leasing.aws import AwsLeaseProvider
+lazy from aurora_lab.testing.leasing.local import LocalLeaseProvider
 
 
 class LeaseServer:
@@ -47,8 +46,6 @@ class LeaseServer:
     def start_cluster(self, engine: str, url: str | None) -> None:
         """Start a cluster, unless `url` names one on AWS."""
         if url is not None:
-            from aurora_lab.testing.leasing.aws import AwsLeaseProvider
-
             # A real account needs the user's own profile and credential helper.
             self._is_on_aws = True
             self._isolation.close()
@@ -59,13 +56,10 @@ class LeaseServer:
         wait_for_region = self._stack.enter_context(
             start_region_in_background("aurora", lambda step: setattr(self, "_step", step))
         )
-        # Import this only now, while the region starts in the background: the import takes half as long as that
-        # start.
-        from aurora_lab.testing.leasing.local import LocalLeaseProvider
-
+        provider_class = LocalLeaseProvider  # imports it while the region starts, which takes twice as long
         home = wait_for_region()
         self._step = "making a cluster"
-        self._providers[engine] = self._stack.enter_context(closing(LocalLeaseProvider(home, engine)))
+        self._providers[engine] = self._stack.enter_context(closing(provider_class(home, engine)))
 
     def acquire(self, engine: str, database: str | None, for_test: bool) -> Document:
         """Lease `database`, which must already be in use, or a fresh database if it is None."""
@@ -119,8 +113,6 @@ def dispatch_request(lease_server: LeaseServer, method: str, arguments: list[Any
     try:
         return {"value": getattr(lease_server, method)(*arguments)}
     except Exception as error:
-        from aurora_lab.testing.drill.incidents import UnsupportedIncidentError
-
         return {"skip" if isinstance(error, UnsupportedIncidentError) else "error": str(error) or repr(error)}
 
 

@@ -1,13 +1,12 @@
-"""Tests that a component listed in `components.py` plugs its actions into the RDS API."""
+"""Tests how components and their actions are added to a region."""
 
 from pathlib import Path
-from pkgutil import resolve_name
 from threading import Thread
 from typing import Any
 
 from aurora_lab.emulator.controlplane.components import COMPONENTS
-from aurora_lab.emulator.controlplane.rds_api.provider import RdsProvider, build_rds_provider
-from aurora_lab.emulator.controlplane.state.component import Actions, Component
+from aurora_lab.emulator.controlplane.rds_api.provider import ACTION_CLASSES, RdsProvider, build_rds_provider
+from aurora_lab.emulator.controlplane.state.component import Actions
 from support.api.operations import ValidatingClient
 from support.fakes.region import start_fake_region
 
@@ -24,24 +23,13 @@ class IntegrationActions(Actions):
         }
 
 
-class Integrations(Component):
-    action_classes = (f"{__name__}:IntegrationActions",)
-
-
 def test_added_component_serves_its_actions_alongside_existing_ones(tmp_path: Path) -> None:
     assert not hasattr(RdsProvider, "create_integration")
     with start_fake_region(tmp_path) as region:
-        rds = ValidatingClient(build_rds_provider((*COMPONENTS, Integrations))(region))
+        rds = ValidatingClient(build_rds_provider((*ACTION_CLASSES, IntegrationActions))(region))
         arns = {"SourceArn": "arn:aws:rds:x:1:cluster:shop", "TargetArn": "arn:aws:redshift:x:1:namespace:n"}
         assert rds("CreateIntegration", IntegrationName="next", **arns)["Description"] == region.name
         assert rds("DescribeDBClusters")["DBClusters"] == []
-
-
-def test_action_class_names_are_unique_and_resolve_to_actions() -> None:
-    # The classes are named by strings, which the type checker can't verify.
-    class_names = [name for component in COMPONENTS for name in component.action_classes]
-    assert len(class_names) == len(set(class_names)) > 0
-    assert all(issubclass(resolve_name(name), Actions) for name in class_names)
 
 
 def test_thread_components_do_not_shadow_thread_attributes() -> None:

@@ -10,7 +10,8 @@ import uuid
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
+lazy from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
 
 from aurora_lab.common.home import LESSON_APP_ID_PREFIX
 from aurora_lab.emulator.controlplane.api.access_control import (
@@ -43,10 +44,6 @@ from aurora_lab.emulator.controlplane.api.errors import (
 from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots, long_poll_context
 from aurora_lab.emulator.controlplane.api.models import service_protocol
 from aurora_lab.emulator.controlplane.store import USER, created_by
-
-if TYPE_CHECKING:
-    from _typeshed.wsgi import StartResponse, WSGIApplication, WSGIEnvironment
-
 
 log = logging.getLogger(__name__)
 

@@ -5,21 +5,17 @@ from annotationlib import Format
 from collections.abc import Callable, Iterator, Mapping
 from functools import cache, lru_cache
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from botocore import xform_name
+lazy from botocore.model import OperationModel
 
 from aurora_lab.emulator.controlplane.api.codec.base import UNSET_VALUES, Codec
 from aurora_lab.emulator.controlplane.api.codec.error_responses import truncate_value
 from aurora_lab.emulator.controlplane.api.codec.validation import InvalidInputError, validate_params
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpRequest, HttpResponse
 from aurora_lab.emulator.controlplane.api.errors import not_implemented_error
-
-if TYPE_CHECKING:
-    from botocore.model import OperationModel
-
-    from aurora_lab.emulator.controlplane.api.pagination import Paginator
-
+lazy from aurora_lab.emulator.controlplane.api.pagination import Paginator, find_paginator
 
 ProviderMethod = Callable[..., dict[str, Any] | None]
 
@@ -119,8 +115,6 @@ def element_shape(shape: Any) -> Any:
 
 def _paginator_for_method(operation: OperationModel, method: ProviderMethod) -> Paginator | None:
     """Return the operation's paginator, or None if the method accepts the marker and so paginates by itself."""
-    from aurora_lab.emulator.controlplane.api.pagination import find_paginator
-
     paginator = find_paginator(operation.service_model.service_name, operation.name)
     return None if paginator and paginator.marker_param in _accepted_keywords(method)[0] else paginator
 

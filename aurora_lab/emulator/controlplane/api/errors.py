@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from aurora_lab.common.disk import is_disk_full_error
+lazy from aurora_lab.emulator.controlplane.api import models
 
 MAX_MESSAGE_LENGTH = 1000
 
@@ -51,8 +52,6 @@ def aws_error(name: str, message: str, service: str = "rds", **fields: Any) -> A
     The model supplies the code and the status, so `aws_error("DBInstanceNotFoundFault", "...")` is sent as
     `DBInstanceNotFound` with HTTP 404. Raise KeyError if the service has no such error.
     """
-    from aurora_lab.emulator.controlplane.api import models
-
     shape = models.error_shapes(service)[name]
     traits = shape.metadata.get("error", {})
     is_server_fault = bool(shape.metadata.get("fault"))

@@ -7,12 +7,12 @@ import gzip
 import json
 from functools import cache, partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from aurora_lab.emulator.runtime.lazy_imports import botocore_exceptions, botocore_loaders, botocore_model
-
-if TYPE_CHECKING:
-    from botocore.model import ServiceModel, Shape
+lazy import botocore.exceptions as botocore_exceptions
+lazy import botocore.loaders as botocore_loaders
+lazy import botocore.model as botocore_model
+lazy from botocore.model import ServiceModel, Shape
 
 PARAMS_WITH_DOCUMENTED_LIMITS = frozenset({"Filters", "MaxRecords", "MaxResults"})
 """The parameters whose limits AWS states only in their documentation."""

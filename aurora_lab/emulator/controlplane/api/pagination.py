@@ -6,14 +6,12 @@ import zlib
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from botocore.model import OperationModel
 
 from aurora_lab.emulator.controlplane.api.codec.validation import InvalidInputError, ParamViolation
 from aurora_lab.emulator.controlplane.api.models import paginator_configs, service_model
-
-if TYPE_CHECKING:
-    from botocore.model import OperationModel
-
 
 RDS_PAGE_SIZES = (20, 100, 100)
 """The minimum, maximum and default page size of an RDS operation, unless its documentation gives others."""

@@ -6,7 +6,8 @@ import logging
 import socket
 import threading
 import uuid
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy from wsgiref.types import WSGIApplication
 
 from waitress.channel import HTTPChannel  # type: ignore[import-untyped]
 from waitress.parser import HTTPRequestParser, ParsingError  # type: ignore[import-untyped]
@@ -22,10 +23,6 @@ from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpRequest
 from aurora_lab.emulator.controlplane.api.errors import AwsError, disk_full_error
 from aurora_lab.emulator.endpoints import peers
 from aurora_lab.emulator.endpoints.addresses import create_listener
-
-if TYPE_CHECKING:
-    from _typeshed.wsgi import WSGIApplication
-
 
 log = logging.getLogger(__name__)
 

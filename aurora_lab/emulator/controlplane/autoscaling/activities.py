@@ -12,7 +12,7 @@ services ("Setting desired count to 1.", "Change successfully fulfilled by ecs."
 
 import uuid
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.autoscaling.documents import (
@@ -39,10 +39,7 @@ from aurora_lab.emulator.controlplane.state.databases import find_writer
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import pick_fields
 from aurora_lab.models.target_tracking import NotScaledReason, ScalingDecision, ScalingHistory
-
-if TYPE_CHECKING:
-    from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions
-
+lazy from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions
 
 AUTOSCALED_PROMOTION_TIER = 15
 """Readers that auto scaling creates have the lowest failover priority (FACTS 6.7)."""

@@ -10,7 +10,6 @@ All state is in the documents, so a killed region resumes where it stopped.
 
 from datetime import UTC, datetime
 from functools import cached_property
-from typing import TYPE_CHECKING
 
 from aurora_lab.emulator.controlplane.autoscaling.activities import (
     advance_activity,
@@ -36,10 +35,7 @@ from aurora_lab.emulator.controlplane.schema.documents import Cluster
 from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.models.target_tracking import ReaderFleet, decide_scaling
-
-if TYPE_CHECKING:
-    from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions
-
+lazy from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions
 
 POLL_SECONDS = 0.25
 """The reconcile interval, in real seconds, while there are targets or unfinished activities."""
@@ -65,9 +61,6 @@ class AutoScalingController(ReconcilingComponent):
     @cached_property
     def instance_actions(self) -> InstanceActions:
         """The API actions on instances, which auto scaling calls like any other client."""
-        # Imported lazily, as in the daemon, because it accounts for most of the import time.
-        from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions
-
         return InstanceActions(self.region)
 
     def _reconcile_target(self, resource_id: str) -> None:

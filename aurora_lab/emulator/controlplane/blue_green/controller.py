@@ -16,14 +16,14 @@ from aurora_lab.emulator.controlplane.state.deployments import BLUE_GREEN, Deplo
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.retry_limit import RetryLimit
 from aurora_lab.emulator.endpoints.dns import Record
+lazy from aurora_lab.emulator.controlplane.blue_green.steps import DeploymentSteps
+lazy from aurora_lab.emulator.controlplane.blue_green.switchover import fence_dns_records
 
 RETRY_LIMIT_SECONDS = 60.0
 
 
 class BlueGreenController(ReconcilingComponent):
     """The only thread that changes a deployment after it is created."""
-
-    action_classes = ("aurora_lab.emulator.controlplane.blue_green.actions:BlueGreenActions",)
 
     def __init__(self, region: RegionState) -> None:
         super().__init__(region, "blue/green deployments", 1.0)
@@ -33,8 +33,6 @@ class BlueGreenController(ReconcilingComponent):
         """Stop resolving the endpoints of clusters that are switching over."""
         for deployment in self.region.store.all(BLUE_GREEN):
             if deployment["Status"] == "SWITCHOVER_IN_PROGRESS":
-                from aurora_lab.emulator.controlplane.blue_green.switchover import fence_dns_records
-
                 records = fence_dns_records(self.region, deployment, records)
         return records
 
@@ -55,8 +53,6 @@ class BlueGreenController(ReconcilingComponent):
         deployments = self.region.store.all(BLUE_GREEN)
         if not deployments:
             return None
-        from aurora_lab.emulator.controlplane.blue_green.steps import DeploymentSteps
-
         delays = map(DeploymentSteps(self.region, self._retries).reconcile, deployments)
         return min((delay for delay in delays if delay is not None), default=None)
 

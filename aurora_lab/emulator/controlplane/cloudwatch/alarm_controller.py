@@ -12,6 +12,7 @@ from aurora_lab.emulator.controlplane.state.arns import parse_arn
 from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document
+lazy from aurora_lab.emulator.controlplane.cloudwatch import alarm_evaluation, alarm_messages
 
 RETRY_SECONDS = 1.0
 MAX_POLL_SECONDS = 5.0
@@ -54,8 +55,6 @@ class AlarmController(ReconcilingComponent):
         alarms = self.region.store.view(ALARM)
         if not alarms and not self._scaling_alarms:
             return None
-        from aurora_lab.emulator.controlplane.cloudwatch import alarm_evaluation
-
         for alarm in alarms.values():
             if change := alarm_evaluation.find_state_change(self.region, alarm, self._started_at):
                 with self.region.store.transaction():
@@ -82,15 +81,11 @@ class AlarmController(ReconcilingComponent):
             self._announce_state(old, new)
 
     def _announce_configuration(self, operation: str, old: Document | None, alarm: Document) -> None:
-        from aurora_lab.emulator.controlplane.cloudwatch import alarm_messages
-
         self.history.append(alarm_messages.build_configuration_item(operation, alarm))
         event = alarm_messages.build_configuration_event(self.region, operation, old, alarm)
         self.region.component(EventPublisher).enqueue_bus_event(event)
 
     def _announce_state(self, old: Document, alarm: Document) -> None:
-        from aurora_lab.emulator.controlplane.cloudwatch import alarm_messages
-
         region = self.region
         publisher = region.component(EventPublisher)
         self.history.append(alarm_messages.build_state_item(old, alarm))

@@ -71,6 +71,7 @@ from aurora_lab.emulator.controlplane.store import mutable_copy
 from aurora_lab.emulator.dataplane.layout import is_storage_server
 from aurora_lab.emulator.dataplane.types import InstanceSpec, Measurement, TopologyRow
 from aurora_lab.emulator.runtime.base import ServerStartError
+lazy from aurora_lab.emulator.controlplane.clusters.injections import FaultInjector
 
 ReconcileStep = Callable[["ClusterController", Cluster], bool]
 HEALTH_CHECK_GRACE_SECONDS = 3.0
@@ -94,8 +95,6 @@ class ClusterController(Controller[Cluster]):
             self.serving_servers,
             lambda: self.plane.nodes.faults(),  # noqa: PLW0108 - the plane may be replaced
         )
-        from aurora_lab.emulator.controlplane.clusters.injections import FaultInjector
-
         self.injections = FaultInjector(self)
         self._disconnected_since: dict[str, float] = {}
         """When each reader was first seen not to replicate, by resource id."""

@@ -18,6 +18,10 @@ from aurora_lab.emulator.controlplane.clusters.controller import ClusterControll
 from aurora_lab.emulator.controlplane.clusters.documents import put_cluster, put_instance
 from aurora_lab.emulator.controlplane.controllers.scheduling import position_in_window
 from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, Cluster, Instance
+lazy from aurora_lab.emulator.controlplane.clusters.instance_actions import begin_instance_modification
+lazy from aurora_lab.emulator.controlplane.clusters.modification import rename_cluster
+lazy from aurora_lab.emulator.controlplane.clusters.network_access import apply_network_change
+lazy from aurora_lab.emulator.controlplane.clusters.upgrades import begin_cluster_upgrade
 
 
 def is_maintenance_window_open(window: str, now: datetime) -> bool:
@@ -63,8 +67,6 @@ def _next_cluster_change(cluster: Cluster) -> Callable[[ClusterController, Clust
 
 def _apply_pending_rename(controller: ClusterController, cluster: Cluster) -> None:
     """Rename the cluster, unless another cluster has taken the name meanwhile."""
-    from aurora_lab.emulator.controlplane.clusters.modification import rename_cluster
-
     if new_identifier := cluster["PendingModifiedValues"].pop("DBClusterIdentifier", None):
         try:
             rename_cluster(controller.region, cluster, new_identifier)
@@ -76,8 +78,6 @@ def _apply_pending_rename(controller: ClusterController, cluster: Cluster) -> No
 
 def _apply_pending_network_change(controller: ClusterController, cluster: Cluster) -> None:
     """Move the cluster into or out of a VPC, unless its new subnet group has been deleted meanwhile."""
-    from aurora_lab.emulator.controlplane.clusters.network_access import apply_network_change
-
     if cluster["Status"] == "available":
         try:
             apply_network_change(controller.region, cluster)
@@ -86,8 +86,6 @@ def _apply_pending_network_change(controller: ClusterController, cluster: Cluste
 
 
 def _begin_pending_upgrade(controller: ClusterController, cluster: Cluster) -> None:
-    from aurora_lab.emulator.controlplane.clusters.upgrades import begin_cluster_upgrade
-
     if upgrade := cluster["_lab"].get("upgrade_later"):
         resume_for_admin_action(controller.region, cluster)
         begin_cluster_upgrade(controller.region, cluster, upgrade)
@@ -102,8 +100,6 @@ def _apply_instance_changes(controller: ClusterController, identifier: str) -> N
         instance = region.store.get(INSTANCE, identifier)
         if instance is None or instance["DBInstanceStatus"] != "available":
             return
-        from aurora_lab.emulator.controlplane.clusters.instance_actions import begin_instance_modification
-
         begin_instance_modification(region, instance)
         put_instance(region, instance)
     region.publish_changes()

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from aurora_lab.emulator.controlplane.clusters.upgrade_steps import EngineUpgrade
+from aurora_lab.emulator.controlplane.clusters.engine_upgrade import EngineUpgrade
 from aurora_lab.emulator.controlplane.schema.documents import Cluster, Instance
 from aurora_lab.emulator.controlplane.strict_mode import STRICT_MODE_ADVICE, overrides_sql_mode
 from aurora_lab.emulator.dataplane.mysql import major_upgrade

@@ -45,7 +45,6 @@ from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
 class ClusterSnapshotController(BaseSnapshotController[ClusterSnapshot]):
     """Creates and copies the images of cluster snapshots, and expires automated snapshots and retained backups."""
 
-    action_classes = ("aurora_lab.emulator.controlplane.clusters.snapshots:ClusterSnapshotActions",)
     kind = CLUSTER_SNAPSHOT_KIND
     images_folder = "snapshots"
 

@@ -46,6 +46,7 @@ from aurora_lab.emulator.dataplane.connections import WRONG_PASSWORD_ERROR
 from aurora_lab.emulator.dataplane.postgresql_plane import as_postgresql_plane
 from aurora_lab.emulator.dataplane.types import MasterUser, NotReachableError
 from aurora_lab.emulator.dataplane.volume import reset_bootstrap_record
+lazy from aurora_lab.emulator.controlplane.clusters.upgrade_steps import run_upgrade_step
 
 PASSWORD_RETRY_LIMIT_SECONDS = 60.0
 """How long setting a new master password is retried."""
@@ -102,8 +103,6 @@ def _create_express_writer(controller: ClusterController, cluster: Cluster) -> N
 
 
 def _upgrade_cluster(controller: ClusterController, cluster: Cluster) -> bool:
-    from aurora_lab.emulator.controlplane.clusters.upgrade_steps import run_upgrade_step
-
     return run_upgrade_step(controller, cluster)
 
 

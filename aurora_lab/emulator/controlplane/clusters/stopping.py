@@ -10,10 +10,9 @@ A cluster in `inaccessible-encryption-credentials-recoverable` must be started b
 keeps that status while the key is missing from KMS, for example after a restart of the region.
 """
 
-from collections.abc import Mapping
 from datetime import timedelta
 from functools import partial
-from typing import Any, ClassVar, NamedTuple
+from typing import Any, NamedTuple
 
 from aurora_lab.common.lab_events import KEY_LOST
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController
@@ -132,10 +131,6 @@ def _mark_stopped(instance: Instance, status: str) -> None:
 
 class KmsKeyChangeHook(Component):
     """Wakes the controllers of encrypted databases after each KMS call, since they don't poll their keys."""
-
-    after_moto_hooks: ClassVar[Mapping[str, str]] = {
-        "kms": "aurora_lab.emulator.controlplane.clusters.stopping:wake_encrypted_databases"
-    }
 
 
 def wake_encrypted_databases(region: RegionState, _kms: Any) -> None:

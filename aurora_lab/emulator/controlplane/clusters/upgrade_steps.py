@@ -14,10 +14,15 @@ import logging
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
-from pkgutil import resolve_name
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, start_aurora_instance
+from aurora_lab.emulator.controlplane.clusters.engine_upgrade import (
+    EngineUpgrade,
+    UpgradeAbortedError,
+    is_upgrade_canceled,
+    stop_writer_for_upgrade,
+)
 from aurora_lab.emulator.controlplane.clusters.snapshots import (
     start_cluster_snapshot,
     store_manual_cluster_snapshot,
@@ -25,32 +30,20 @@ from aurora_lab.emulator.controlplane.clusters.snapshots import (
 from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
 from aurora_lab.emulator.controlplane.controllers.failures import describe_failure
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.engines.versions import InstalledVersion
-from aurora_lab.emulator.controlplane.parameters.effects import effective_parameters
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER_SNAPSHOT,
     Cluster,
     Instance,
-    InstancePrivate,
 )
-from aurora_lab.emulator.controlplane.schema.shapes import DBParameterGroupStatus
 from aurora_lab.emulator.controlplane.state.common import major_version
 from aurora_lab.emulator.controlplane.state.outages import is_in_failed_zone
 from aurora_lab.emulator.controlplane.state.resource_engine import record_substitute
 from aurora_lab.emulator.controlplane.store import Document
-from aurora_lab.emulator.dataplane import layout, upgrade_checks, upgrading
-from aurora_lab.emulator.dataplane.layout import volume_major_version
-from aurora_lab.emulator.dataplane.postgresql_plane import as_postgresql_plane
-from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
+from aurora_lab.emulator.dataplane import upgrading
 from aurora_lab.emulator.dataplane.types import ClusterError
-from aurora_lab.emulator.dataplane.upgrade_checks import (
-    find_disk_space_problems,
-    find_icu_usage,
-    find_upgrade_blockers,
-    list_logical_slots,
-)
 from aurora_lab.emulator.dataplane.wal_archive import format_shrink_message
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
+lazy from aurora_lab.emulator.controlplane.clusters.mysql_upgrade import MySqlUpgrade
 
 log = logging.getLogger(__name__)
 
@@ -60,15 +53,6 @@ PREPARE_STEP_KEY = "upgrade"
 """The key of the background step that creates the new version's data directory."""
 UPGRADE_RETRY_LIMIT_SECONDS = 30.0
 """How long a failing step is retried while the writer is still running."""
-FIRST_VERSION_THAT_KEEPS_SLOTS = 17
-"""`pg_upgrade` silently discards the logical replication slots of an older server (FACTS 16.16)."""
-
-UPGRADE_CLASSES = {"aurora-mysql": "aurora_lab.emulator.controlplane.clusters.mysql_upgrade:MySqlUpgrade"}
-"""The subclasses of `EngineUpgrade` by engine, imported on first use."""
-
-
-class UpgradeAbortedError(Exception):
-    """The upgrade was abandoned, and the cluster keeps its version. The message gives the reason."""
 
 
 def run_upgrade_step(controller: ClusterController, cluster: Cluster) -> bool:
@@ -135,7 +119,7 @@ def _change_version(
         _upgrade_volume(engine_upgrade, cluster, resource_id, prepared_directory)
     elif writer is not None:
         engine_upgrade.check_minor_upgrade(writer)
-        _stop_writer(controller, cluster, writer["DbiResourceId"])
+        stop_writer_for_upgrade(controller, cluster, writer["DbiResourceId"])
     _record_new_version(controller, cluster, record)
     controller.rebuild_data_plane()
     engine_upgrade.adopt_upgraded_volume()
@@ -150,118 +134,9 @@ def _is_major_upgrade(record: Document) -> bool:
     return major_version(record["to"]) != major_version(record["from"])
 
 
-class EngineUpgrade:
-    """The engine-specific part of an upgrade, implemented for PostgreSQL.
-
-    Other engines have a subclass in `UPGRADE_CLASSES`.
-    """
-
-    precheck_log_name = "pg_upgrade_precheck.log"
-
-    def __init__(self, controller: ClusterController, record: Document) -> None:
-        self.controller = controller
-        self.record = record
-
-    @property
-    def _target(self) -> InstalledVersion:
-        return self.controller.region.engines.get_or_install(self.record["to"])
-
-    @property
-    def _servers(self) -> PostgreSqlServers:
-        return as_postgresql_plane(self.controller.plane).servers
-
-    def has_upgraded_volume(self) -> bool:
-        """Return whether a volume of the new major version exists."""
-        return volume_major_version(self.controller.plane.layout.folder) == major_version(self.record["to"])
-
-    def find_blockers(self, cluster: Cluster, writer: Instance) -> list[str]:
-        """Return the problems that prevent a major upgrade, each as a message that says how to fix it."""
-        region = self.controller.region
-        record = self.record
-        servers = self._servers
-        resource_id = writer["DbiResourceId"].lower()
-        blockers = find_upgrade_blockers(servers, resource_id)
-        if slots := list_logical_slots(servers, resource_id):
-            groups: list[DBParameterGroupStatus] = [{"DBParameterGroupName": record["groups"]["instance"]}]
-            # The upgrade restarts the writer, so include the parameters that are pending a reboot.
-            private_after_boot: InstancePrivate = {**writer["_lab"], "booted_at": region.now()}
-            parameters = effective_parameters(
-                region.store,
-                self._target.catalogue,
-                {**cluster, "DBClusterParameterGroup": record["groups"]["cluster"]},
-                {**writer, "DBParameterGroups": groups, "_lab": private_after_boot},
-            )
-            if int(major_version(record["from"])) < FIRST_VERSION_THAT_KEEPS_SLOTS:
-                blockers.append(
-                    f"there are logical replication slots ({', '.join(slots)}), which an upgrade from version "
-                    f"{record['from']} would lose: let their subscribers catch up, and drop them"
-                )
-            elif parameters.get("wal_level") != "logical":
-                blockers.append(
-                    f"there are logical replication slots ({', '.join(slots)}): drop them, or specify a "
-                    "DBClusterParameterGroupName of the new version that has rds.logical_replication set to 1"
-                )
-        if not self._target.template.metadata().has_icu:
-            blockers += find_icu_usage(servers, resource_id)
-        if upgrade_checks.uses_lab_postgis(servers, upgrade_checks.list_extensions(servers, resource_id)):
-            blockers += upgrade_checks.try_fetch_postgis(servers, self._target.runtime)
-        return blockers + find_disk_space_problems(servers, servers.layout.data_dir(resource_id))
-
-    def check_minor_upgrade(self, writer: Instance) -> None:
-        """Check that the new version has all collations in use. Raise UpgradeAbortedError or NotReachableError."""
-        resource_id = writer["DbiResourceId"]
-        if self._target.template.metadata().has_icu or not self.controller.plane.is_running(resource_id):
-            return
-        if blockers := find_icu_usage(self._servers, resource_id.lower()):
-            raise UpgradeAbortedError(
-                f"{'; '.join(blockers)}, and the lab's PostgreSQL {self.record['to']} has no ICU collations"
-            )
-
-    def prepare_data_directory(self) -> Path:
-        """Do the work that needs no downtime. Return the new data directory, which is in a separate parent folder."""
-        # Read the server settings now, so that this doesn't add to the downtime.
-        self._target.template.ensure_data_dir()
-        return upgrading.create_target_data_dir(self._servers, self._target.runtime)
-
-    def upgrade_volume(self, cluster: Cluster, resource_id: str, prepared_directory: Path) -> None:
-        """Stop the writer, and convert the volume to the new version."""
-        runtime = self._target.runtime  # This may install the version, so it comes before the downtime.
-        extensions = upgrade_checks.list_extensions(self._servers, resource_id.lower())
-        self.stop_writer(cluster, resource_id)
-        upgrading.run_pg_upgrade(
-            self._servers,
-            runtime,
-            prepared_directory,
-            resource_id.lower(),
-            _upgrade_log_folder(self.controller, resource_id),
-            is_canceled=partial(_is_canceled, self.controller),
-            extensions=extensions,
-        )
-
-    def adopt_upgraded_volume(self) -> None:
-        """Make the new version's data plane use the upgraded volume, if there is one."""
-        plane = as_postgresql_plane(self.controller.plane)
-        upgrading.switch_to_upgraded_volume(plane.servers, plane.nodes, plane.backup)
-
-    def stop_writer(self, cluster: Cluster, resource_id: str) -> None:
-        # Remove the prepared directory from the upgrade record, so that it is never reused: if the region is killed
-        # after this point, the directory may be left half written.
-        self.controller.update_cluster(lambda item: item["_lab"]["upgrade"].pop("prepared"))
-        _stop_writer(self.controller, cluster, resource_id)
-
-    def new_log_path(self, resource_id: str, name: str) -> Path:
-        """Return a timestamped path in the writer's folder for upgrade logs."""
-        folder = _upgrade_log_folder(self.controller, resource_id)
-        self.controller.plane.servers.runtime.make_folder(folder)
-        return folder / f"{name}.{int(datetime.now(UTC).timestamp())}"
-
-
 def _load_engine_upgrade(controller: ClusterController, record: Document) -> EngineUpgrade:
-    subclass = UPGRADE_CLASSES.get(get_engine(record["to"]).name)
-    engine_upgrade: EngineUpgrade = (resolve_name(subclass) if subclass else EngineUpgrade)(
-        controller, record
-    )
-    return engine_upgrade
+    is_mysql = get_engine(record["to"]).name == "aurora-mysql"
+    return (MySqlUpgrade if is_mysql else EngineUpgrade)(controller, record)
 
 
 def _run_precheck(engine_upgrade: EngineUpgrade, cluster: Cluster, writer: Instance) -> None:
@@ -290,15 +165,6 @@ def _start_preupgrade_snapshot(controller: ClusterController, cluster: Cluster, 
     except AwsError as error:
         raise UpgradeAbortedError(error.message) from error
     start_cluster_snapshot(region, snapshot)
-
-
-def _stop_writer(controller: ClusterController, cluster: Cluster, resource_id: str) -> None:
-    """Stop the writer and mark all instances as `upgrading`, so that only the upgrade restarts them."""
-    controller.background.wait_for_all()
-    for instance in controller.instances(cluster):
-        controller.set_instance_status(instance, "upgrading")
-    controller.set_serving(resource_id, False)
-    controller.plane.stop(resource_id)
 
 
 def _poll_prepared_directory(controller: ClusterController, record: Document) -> Path | None:
@@ -341,16 +207,10 @@ def _upgrade_volume(
     except (ClusterError, ServerStartError, ToolError, OSError) as error:
         if "prepared" in (engine_upgrade.controller.load_cluster() or cluster)["_lab"].get("upgrade", {}):
             raise  # The writer hasn't stopped yet.
-        if _is_canceled(engine_upgrade.controller):
+        if is_upgrade_canceled(engine_upgrade.controller):
             raise UpgradeAbortedError(CANCEL_REASON) from error
         # Don't retry, because the cluster is down for clients meanwhile.
         raise UpgradeAbortedError(describe_failure(error, "a server of the new version")) from error
-
-
-def _is_canceled(controller: ClusterController) -> bool:
-    cluster = controller.load_cluster()
-    writer = controller.writer(cluster) if cluster is not None else None
-    return writer is None or writer["DBInstanceStatus"] == "deleting"
 
 
 def _record_new_version(controller: ClusterController, cluster: Cluster, record: Document) -> None:
@@ -393,7 +253,3 @@ def _finish_upgrade(controller: ClusterController, cluster: Cluster, record: Doc
     if "failed" not in record:
         event = "RDS-EVENT-0176" if _is_major_upgrade(record) else "RDS-EVENT-0173"
         controller.emit_rds_event(event, cluster)
-
-
-def _upgrade_log_folder(controller: ClusterController, resource_id: str) -> Path:
-    return controller.plane.layout.state_dir(resource_id.lower()) / layout.UPGRADE_LOGS_DIR

@@ -12,7 +12,6 @@ are measured only once per real second. The resulting capacity goes to:
 import math
 import time
 from time import monotonic
-from typing import TYPE_CHECKING
 
 from aurora_lab.emulator.controlplane.controllers.capacity_log import CapacityLog
 from aurora_lab.emulator.controlplane.controllers.metrics_collector import (
@@ -38,10 +37,7 @@ from aurora_lab.models.serverless import (
     CapacityState,
     Load,
 )
-
-if TYPE_CHECKING:
-    from aurora_lab.emulator.controlplane.controllers.metrics_collector import CpuUsage
-
+lazy from aurora_lab.emulator.controlplane.controllers.metrics_collector import CpuUsage
 
 MIN_VCPUS = 0.25
 """The lowest CPU limit. With less, a loaded server couldn't answer the region's queries in time."""

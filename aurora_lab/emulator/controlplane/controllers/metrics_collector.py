@@ -30,6 +30,7 @@ from aurora_lab.emulator.controlplane.store import Document, Kind
 from aurora_lab.emulator.dataplane.types import Measurement
 from aurora_lab.models.billed_io import billed_write_ios
 from aurora_lab.models.serverless import VCPUS_PER_ACU
+lazy from aurora_lab.emulator.controlplane.controllers.health_metrics import compute_health_metrics
 
 BILLED_IO: Final = Kind[Document]("BilledIO")
 SAMPLE_INTERVAL_LAB_SECONDS = 60.0
@@ -111,8 +112,6 @@ class MetricsCollector:
         record("DatabaseConnections", measurement.connections, "Count", *dimensions, at=at)
         if measurement.replica_lag_ms is not None and cluster is not None:
             record("AuroraReplicaLag", measurement.replica_lag_ms, "Milliseconds", *dimensions, at=at)
-        from aurora_lab.emulator.controlplane.controllers.health_metrics import compute_health_metrics
-
         for name, value, unit in compute_health_metrics(cluster, instance, before, measurement):
             record(name, value, unit, *dimensions, at=at)
 

@@ -1,7 +1,5 @@
 """Opens a Data API session: finds the cluster by its ARN, and the user and password in their secret."""
 
-from pkgutil import resolve_name
-
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
 from aurora_lab.emulator.controlplane.clusters.auto_pause import resume_for_admin_action
 from aurora_lab.emulator.controlplane.clusters.documents import get_instance
@@ -27,12 +25,8 @@ from aurora_lab.emulator.controlplane.state.auto_pause import pause_state
 from aurora_lab.emulator.controlplane.state.databases import find_writer
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import CURRENT_AUTHOR, USER
-
-SESSION_CLASSES = {
-    "aurora-postgresql": "aurora_lab.emulator.controlplane.data_api.postgresql:PostgreSqlSession",
-    "aurora-mysql": "aurora_lab.emulator.controlplane.data_api.mysql:MySqlSession",
-}
-"""The subclass of `DataApiSession` for each engine. Each imports its driver, so it is loaded on first use."""
+lazy from aurora_lab.emulator.controlplane.data_api.mysql import MySqlSession
+lazy from aurora_lab.emulator.controlplane.data_api.postgresql import PostgreSqlSession
 
 
 def open_data_api_session(
@@ -120,5 +114,4 @@ def _read_credentials(region: RegionState, secret_arn: str) -> tuple[str, str]:
 
 
 def load_session_class(engine: str) -> type[DataApiSession]:
-    session_class: type[DataApiSession] = resolve_name(SESSION_CLASSES[engine])
-    return session_class
+    return MySqlSession if engine == "aurora-mysql" else PostgreSqlSession

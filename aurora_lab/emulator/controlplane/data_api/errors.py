@@ -1,7 +1,8 @@
 """The errors of the Data API, with AWS's codes and messages."""
 
+lazy import psycopg
+
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
-from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
 SERVICE = "rds-data"
 RESULT_TOO_LARGE_MESSAGE = "The result exceeds the size limit 1 MB."

@@ -10,9 +10,10 @@ from functools import partial
 from math import isfinite
 from typing import Any
 
+lazy import psycopg
+
 from aurora_lab.emulator.controlplane.data_api.column_types import ColumnType, format_type_name
 from aurora_lab.emulator.controlplane.data_api.errors import unsupported_result_error
-from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
 MAX_JSON_BYTES = 10 << 20
 LONG_RANGE = range(-(2**63), 2**63)

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
 from time import monotonic
-from typing import TYPE_CHECKING
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
 from aurora_lab.emulator.controlplane.data_api.errors import (
@@ -17,9 +16,7 @@ from aurora_lab.emulator.controlplane.data_api.errors import (
 )
 from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-
-if TYPE_CHECKING:
-    from aurora_lab.emulator.controlplane.data_api.session import DataApiSession
+lazy from aurora_lab.emulator.controlplane.data_api.session import DataApiSession
 
 MAX_IDLE_SECONDS = 180.0
 MAX_TRANSACTION_SECONDS = 24 * 3600.0
@@ -46,8 +43,6 @@ class OpenTransaction:
 
 class DataApiTransactions(ReconcilingComponent):
     """The component that holds a Region's open Data API transactions, and expires abandoned ones."""
-
-    action_classes = ("aurora_lab.emulator.controlplane.data_api.provider:HttpEndpointActions",)
 
     def __init__(self, region: RegionState) -> None:
         super().__init__(region, "transactions of the Data API", POLL_SECONDS)

@@ -4,6 +4,8 @@ from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+lazy import botocore.session
+
 from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET
 from aurora_lab.emulator.controlplane.pgwire.messages import RefusedError
 from aurora_lab.emulator.controlplane.pgwire.sigv4 import parse_auth_token
@@ -51,8 +53,6 @@ def validate_auth_token(token: str, host: str, region: str, user: str, secrets: 
 
 def generate_admin_token(host: str, region: str) -> str:
     """Return an auth token for user `admin`, valid for 15 minutes and signed with the lab's key."""
-    import botocore.session
-
     client: Any = botocore.session.Session().create_client(
         "dsql", region_name=region, aws_access_key_id=DUMMY_KEY, aws_secret_access_key=DUMMY_SECRET
     )

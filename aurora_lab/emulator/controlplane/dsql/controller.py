@@ -20,7 +20,6 @@ import threading
 from collections import defaultdict, deque
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from aurora_lab.emulator.controlplane.controllers.failures import describe_failure
 from aurora_lab.emulator.controlplane.dsql.documents import (
@@ -48,10 +47,9 @@ from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
 from aurora_lab.emulator.dataplane.types import InstanceSpec, MasterUser
 from aurora_lab.emulator.endpoints.dns import Record, Target
 from aurora_lab.emulator.runtime.base import ServerStartError
-
-if TYPE_CHECKING:
-    from aurora_lab.emulator.controlplane.dsql.relay import ClusterServer, DsqlRelay
-
+lazy from aurora_lab.emulator.controlplane.dsql.recovery import DsqlBackups
+lazy from aurora_lab.emulator.controlplane.dsql.relay import ClusterServer, DsqlRelay
+lazy from aurora_lab.emulator.controlplane.pgwire.messages import RefusedError
 
 log = logging.getLogger(__name__)
 
@@ -218,10 +216,6 @@ class _DsqlController(Reconciler):
     """Makes the servers match the documents. Only this thread starts, stops and removes them."""
 
     def __init__(self, region: RegionState) -> None:
-        # Imported lazily, because a region without DSQL doesn't need them.
-        from aurora_lab.emulator.controlplane.dsql.recovery import DsqlBackups
-        from aurora_lab.emulator.controlplane.dsql.relay import DsqlRelay
-
         super().__init__("dsql clusters", POLL_SECONDS)
         self._region = region
         self.planes: dict[str, RdsInstancePlane] = {}
@@ -381,9 +375,6 @@ class _DsqlController(Reconciler):
 
     def _resolve_host(self, host: str) -> ClusterServer:
         """Return the server that the relay connects clients of `host` to. Raises RefusedError."""
-        from aurora_lab.emulator.controlplane.dsql.relay import ClusterServer
-        from aurora_lab.emulator.controlplane.pgwire.messages import RefusedError
-
         for cluster in self._region.store.all(DSQL_CLUSTER):
             if cluster["endpoint"] == host:
                 reason = unavailable_reason(self._region, cluster)

@@ -11,7 +11,6 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from pathlib import Path
 from time import sleep
-from typing import TYPE_CHECKING
 
 from aurora_lab.emulator.controlplane.api.codec.scalars import to_utc_datetime
 from aurora_lab.emulator.controlplane.dsql.documents import (
@@ -31,9 +30,7 @@ from aurora_lab.emulator.dataplane.images import BackupError
 from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
 from aurora_lab.emulator.dataplane.types import MasterUser, RestoreSource
 from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
-
-if TYPE_CHECKING:
-    from aurora_lab.emulator.dataplane.rds_backup import RdsWalArchiver
+lazy from aurora_lab.emulator.dataplane.rds_backup import RdsWalArchiver
 
 log = logging.getLogger(__name__)
 DAY_SECONDS = 86_400.0
@@ -214,8 +211,6 @@ class DsqlBackups:
                 self._region.store.delete(DELETED_DSQL_CLUSTER, cluster["identifier"])
 
     def _get_backup(self, cluster: DsqlCluster) -> RdsWalArchiver:
-        from aurora_lab.emulator.dataplane.rds_backup import RdsWalArchiver
-
         cluster_id = cluster["identifier"]
         if cluster_id not in self._backups:
             folder = _backup_folder(self._region, cluster)

@@ -2,19 +2,16 @@
 
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from pkgutil import resolve_name
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import Any, ClassVar
 
 from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination, invalid_parameter_value
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-
-if TYPE_CHECKING:
-    from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue, VersionManager
-    from aurora_lab.emulator.dataplane.plane import ClusterPlane
-    from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
-    from aurora_lab.emulator.runtime.base import Runtime
+lazy from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue, VersionManager
+lazy from aurora_lab.emulator.dataplane.plane import ClusterPlane
+lazy from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
+lazy from aurora_lab.emulator.runtime.base import Runtime
 
 SupportDates = tuple[str, str, str | None]
 """The dates of release, end of standard support, and end of Extended Support (None if not announced)."""
@@ -179,10 +176,9 @@ class Engine(ABC):
 
     # Servers.
 
-    data_plane_class: ClassVar[str]
-    """The data plane's class as `module:class`. It is imported lazily, since most programs don't need it."""
-    archive_class: ClassVar[str] = "aurora_lab.emulator.dataplane.wal_archive:BackupArchive"
-    """The class of its backup archives."""
+    @abstractmethod
+    def data_plane_class(self) -> Callable[..., ClusterPlane]:
+        """Return the data plane's class. Most programs don't need it, so it is imported only now."""
 
     @abstractmethod
     def volume_template(self, version_manager: VersionManager, version: str, folder: Path) -> Any:
@@ -201,14 +197,11 @@ class Engine(ABC):
         `secrets` holds the TLS certificate, its key, and the administrator's password.
         """
         template = self.volume_template(version_manager, version, folder)
-        plane_class = resolve_name(self.data_plane_class)
-        data_plane: ClusterPlane = plane_class(template.runtime, folder, template, *secrets, backup_folder)
-        return data_plane
+        return self.data_plane_class()(template.runtime, folder, template, *secrets, backup_folder)
 
     def open_archive(self, runtime: Runtime, folder: Path) -> BackupArchive:
         """Return the backup archive in `folder`, for a cluster that has been deleted."""
-        backup_archive: BackupArchive = resolve_name(self.archive_class)(runtime, folder)
-        return backup_archive
+        return BackupArchive(runtime, folder)
 
     def has_injected_crash(self, folder: Path) -> bool:  # noqa: ARG002 - unused: a crashed PostgreSQL server restarts itself
         """Return whether a fault injection query has crashed the cluster's writer. In that case, AWS doesn't fail

@@ -2,14 +2,14 @@
 
 import re
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import Any, ClassVar
 
 from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination, invalid_parameter_value
 from aurora_lab.emulator.controlplane.engines.engine import Engine, SupportDates
 from aurora_lab.emulator.dataplane.layout import read_writer_id
-from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.base import Runtime, RuntimeUnavailableError
 from aurora_lab.emulator.runtime.mysql.binaries import (
     BIN_VARIABLE,
     CRASH_MARKER,
@@ -24,10 +24,12 @@ from aurora_lab.emulator.runtime.mysql.versions import (
     server_version,
     substitute_version,
 )
-
-if TYPE_CHECKING:
-    from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue, VersionManager
-    from aurora_lab.emulator.dataplane.mysql.template import MySqlTemplate
+lazy from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue, VersionManager
+lazy from aurora_lab.emulator.dataplane.mysql.backup import MySqlArchive
+lazy from aurora_lab.emulator.dataplane.mysql.plane import MySqlPlane
+lazy from aurora_lab.emulator.dataplane.mysql.template import MySqlTemplate
+lazy from aurora_lab.emulator.dataplane.plane import ClusterPlane
+lazy from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime
 
 # The first versions that scale to 256 ACUs, and that pause at 0 (FACTS 5.2). No version here supports 384.
 _MIN_VERSION_FOR_256_ACUS = (3, 6)
@@ -101,8 +103,6 @@ class AuroraMySql(Engine):
         "another version": "upgrade the cluster after the restore",
         "storage nodes": "has no storage nodes in the lab",
     }
-    data_plane_class = "aurora_lab.emulator.dataplane.mysql.plane:MySqlPlane"
-    archive_class = "aurora_lab.emulator.dataplane.mysql.backup:MySqlArchive"
     log_types = ("audit", "error", "general", "instance", "slowquery", "iam-db-auth-error")
     log_entry_pattern = re.compile(rb"^(?:# Time: )?(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)\.\d+Z", re.MULTILINE)
     # MySQL's Performance Schema is off by default, so the wait event is derived from the session's state.
@@ -122,6 +122,12 @@ FROM (
   WHERE p.command IN ('Query', 'Execute') AND p.info IS NOT NULL AND p.user NOT IN ('rdsadmin', 'rdsrepladmin')
 ) AS sessions
 """
+
+    def data_plane_class(self) -> Callable[..., ClusterPlane]:
+        return MySqlPlane
+
+    def open_archive(self, runtime: Runtime, folder: Path) -> MySqlArchive:
+        return MySqlArchive(runtime, folder)
 
     def owns_version(self, version: str) -> bool:
         return version.startswith("8.")
@@ -165,8 +171,6 @@ FROM (
         return version
 
     def parameter_catalogue(self, version_manager: VersionManager, version: str) -> ParameterCatalogue:  # noqa: ARG002 - unused: one built-in table covers all MySQL versions
-        from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue
-
         return ParameterCatalogue(version, [])
 
     def version_description(self, version: str) -> str:
@@ -196,10 +200,6 @@ FROM (
                 )
 
     def volume_template(self, version_manager: VersionManager, version: str, folder: Path) -> MySqlTemplate:  # noqa: ARG002 - unused: the template doesn't depend on the folder
-        # Imported lazily, since most regions have no MySQL cluster.
-        from aurora_lab.emulator.dataplane.mysql.template import MySqlTemplate
-        from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime
-
         return MySqlTemplate(MySqlRuntime(version), version_manager.default.template.folder, version)
 
     def has_injected_crash(self, folder: Path) -> bool:

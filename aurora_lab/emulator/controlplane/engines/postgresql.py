@@ -1,17 +1,18 @@
 """The PostgreSQL engines: Aurora PostgreSQL, and RDS for PostgreSQL."""
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import Any, ClassVar, Final
 
 from aurora_lab.emulator.controlplane.engines.engine import Engine, SupportDates, WaitEventNames
 from aurora_lab.emulator.dataplane.layout import volume_major_version
 from aurora_lab.emulator.runtime.versions import UNLISTED_VERSIONS, parse_version
-
-if TYPE_CHECKING:
-    from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue, VersionManager
-    from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
+lazy from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue, VersionManager
+lazy from aurora_lab.emulator.dataplane.global_plane import GlobalPlane
+lazy from aurora_lab.emulator.dataplane.plane import ClusterPlane
+lazy from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
+lazy from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 
 _WORDS = """all analyse analyze and any array as asc asymmetric both case cast check collate column constraint create
     current_catalog current_date current_role current_time current_timestamp current_user default deferrable desc
@@ -53,7 +54,6 @@ class AuroraPostgreSql(Engine):
     log_types: ClassVar[tuple[str, ...]] = ("instance", "postgresql", "iam-db-auth-error")
     log_entry_pattern = re.compile(rb"^(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d) UTC:", re.MULTILINE)
     log_stream_template = "{}.0"
-    data_plane_class = "aurora_lab.emulator.dataplane.global_plane:GlobalPlane"
     # The query excludes its own session.
     active_sessions_query = """
 select coalesce(wait_event, 'CPU'), coalesce(wait_event_type, 'CPU'), query, usename,
@@ -63,6 +63,9 @@ where state = 'active' and backend_type in ('client backend', 'parallel worker')
 """
     # A commit that waits for the storage nodes shows as SyncRep here, and as XactSync on Aurora.
     wait_event_names: ClassVar[WaitEventNames] = {("SyncRep", "IPC"): ("XactSync", "IO")}
+
+    def data_plane_class(self) -> Callable[..., ClusterPlane]:
+        return GlobalPlane
 
     def owns_version(self, version: str) -> bool:
         """Return whether the version is not 8.x. Those versions are MySQL's, since PostgreSQL 8 predates Aurora."""
@@ -146,7 +149,6 @@ class RdsPostgreSql(AuroraPostgreSql):
     display_name = description = "PostgreSQL"
     is_aurora = False
     max_user_name_length = 63
-    data_plane_class = "aurora_lab.emulator.dataplane.rds_plane:RdsInstancePlane"
     # From `postgresql-release-calendar` in the release notes of RDS for PostgreSQL.
     support_dates: ClassVar[Mapping[str, SupportDates]] = {
         "14": ("2022-02-03", "2027-02-28", "2030-02-28"),
@@ -157,6 +159,9 @@ class RdsPostgreSql(AuroraPostgreSql):
     }
     log_types = ("postgresql", "upgrade", "iam-db-auth-error")
     wait_event_names: ClassVar[WaitEventNames] = {}
+
+    def data_plane_class(self) -> Callable[..., ClusterPlane]:
+        return RdsInstancePlane
 
     def version_description(self, version: str) -> str:
         return f"PostgreSQL {version}"

@@ -7,7 +7,6 @@ links, in real milliseconds. A fault can cut the link to any Region (see `lab_ap
 import threading
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, get_cluster_controller
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, REGION, Cluster, find_cluster
@@ -28,9 +27,7 @@ from aurora_lab.emulator.dataplane.connections import Address
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.endpoints.dns import Record
 lazy from aurora_lab.emulator.dataplane.global_plane import GlobalPlane
-
-if TYPE_CHECKING:
-    from aurora_lab.emulator.dataplane.replication_link import ReplicationLink
+lazy from aurora_lab.emulator.dataplane.replication_link import ReplicationLink
 
 DEFAULT_GLOBAL_LAG_MS = 100
 MAX_GLOBAL_LAG_MS = 20_000
@@ -44,11 +41,6 @@ class GlobalLagError(Exception):
 class ReplicationLinks(Component):
     """All links between Regions. Only the first Region's instance of this component is used."""
 
-    action_classes = (
-        "aurora_lab.emulator.controlplane.global_databases.actions:GlobalClusterActions",
-        "aurora_lab.emulator.controlplane.global_databases.failover_actions:GlobalFailoverActions",
-    )
-
     def __init__(self, region: RegionState) -> None:
         super().__init__(region)
         self._links: dict[str, ReplicationLink] = {}
@@ -56,8 +48,6 @@ class ReplicationLinks(Component):
 
     def ensure_link(self, region: RegionState, cluster: Cluster) -> Address:
         """Open a secondary cluster's link if necessary, and return the address to stream WAL from. Raise OSError."""
-        from aurora_lab.emulator.dataplane.replication_link import ReplicationLink
-
         storage = secondary_storage_server(cluster)
         assert storage is not None, "a secondary cluster has a storage server"
         name = storage["resource"]

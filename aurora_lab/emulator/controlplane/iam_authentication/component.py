@@ -11,7 +11,9 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy import psycopg
 
 from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.controlplane.controllers.registry import instance_controller
@@ -40,12 +42,11 @@ from aurora_lab.emulator.dataplane import servers
 from aurora_lab.emulator.dataplane.connections import Address
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.endpoints.dns import Record, Target
-from aurora_lab.emulator.runtime.lazy_imports import psycopg
-
-if TYPE_CHECKING:
-    from aurora_lab.emulator.controlplane.iam_authentication.listener import IamAuthListener
-    from aurora_lab.emulator.controlplane.iam_authentication.mysql_token_server import TokenValidationServer
-
+lazy from aurora_lab.emulator.controlplane.iam_authentication.listener import (
+    IamAuthListener,
+    InstanceCallbacks,
+)
+lazy from aurora_lab.emulator.controlplane.iam_authentication.mysql_token_server import TokenValidationServer
 
 REPLAY_TIMEOUT_SECONDS = 10.0
 """How long a reader may take to catch up with the writer."""
@@ -127,10 +128,6 @@ class IamAuthentication(Component):
                     cluster["IAMDatabaseAuthenticationEnabled"] and get_engine(cluster).server_speaks_first
                 )
                 if is_needed and resource_id not in self._token_servers and not self._closed:
-                    from aurora_lab.emulator.controlplane.iam_authentication.mysql_token_server import (
-                        TokenValidationServer,
-                    )
-
                     folder = self.region.home.data / "clusters" / resource_id.lower()
                     with suppress(OSError):  # the volume may be missing; the next change retries
                         self._token_servers[resource_id] = TokenValidationServer(
@@ -163,12 +160,6 @@ class IamAuthentication(Component):
 
         The listener keeps running when IAM authentication is disabled, so that its open connections survive.
         """
-        # Imported late, because most regions don't need it.
-        from aurora_lab.emulator.controlplane.iam_authentication.listener import (
-            IamAuthListener,
-            InstanceCallbacks,
-        )
-
         resource_id = instance["DbiResourceId"]
         with self._lock:
             if resource_id not in self._listeners:

@@ -12,11 +12,13 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+lazy import psycopg
+lazy from psycopg import sql
+
 from aurora_lab.emulator.controlplane.pgwire.messages import RefusedError
 from aurora_lab.emulator.controlplane.store import Document, Kind, Store
 from aurora_lab.emulator.dataplane.connections import scram_verifier
 from aurora_lab.emulator.dataplane.types import ClusterError
-from aurora_lab.emulator.runtime.lazy_imports import psycopg, sql
 
 PASSWORD_LEASE: Final = Kind[Document]("LentPassword")
 """The kind of the documents that hold original passwords. They exist only during a login."""

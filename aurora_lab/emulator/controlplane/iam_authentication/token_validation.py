@@ -7,6 +7,8 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import Any
 
+lazy import botocore.session
+
 from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET
 from aurora_lab.emulator.controlplane.pgwire.sigv4 import AuthToken, parse_auth_token
 from aurora_lab.emulator.controlplane.schema.documents import REGION
@@ -95,8 +97,6 @@ def expire_tokens(region: RegionState) -> None:
 
 def generate_auth_token(host: str, port: int, user: str, region: str) -> str:
     """Return an auth token that is signed with the lab's key."""
-    import botocore.session
-
     client: Any = botocore.session.Session().create_client(
         "rds", region_name=region, aws_access_key_id=DUMMY_KEY, aws_secret_access_key=DUMMY_SECRET
     )

@@ -12,6 +12,7 @@ from typing import Any
 from urllib.parse import parse_qsl, unquote
 
 import psutil
+lazy import psycopg
 
 from aurora_lab.common.disk import disk_full_message, is_disk_full_error
 from aurora_lab.common.home import TOKEN_HEADER, derive_fault_key, derive_undo_key
@@ -65,8 +66,10 @@ from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
-from aurora_lab.emulator.runtime.lazy_imports import psycopg
 from aurora_lab.emulator.runtime.mysql.binaries import default_version, ensure_mysql_binaries
+lazy from aurora_lab.emulator.controlplane.lab_api import active_faults
+lazy from aurora_lab.emulator.controlplane.lab_api.faults import apply_fault
+lazy from aurora_lab.emulator.controlplane.lab_api.live_view import LiveView
 
 log = logging.getLogger(__name__)
 
@@ -100,8 +103,6 @@ class LabApi:
 
     @cached_property
     def _get_live_state(self) -> Callable[[], Document]:
-        from aurora_lab.emulator.controlplane.lab_api.live_view import LiveView
-
         return LiveView(self._region).snapshot
 
     def __call__(self, environ: dict[str, Any], start_response: Callable[..., Any]) -> Iterable[bytes]:
@@ -307,8 +308,6 @@ class LabApi:
         return {"version": ensure_mysql_binaries(default_version()).version}
 
     def _list_active_faults(self) -> list[Document]:
-        from aurora_lab.emulator.controlplane.lab_api import active_faults
-
         return active_faults.list_active_faults(self._region)
 
     def _inject_fault(self, body: Document) -> Document:
@@ -318,8 +317,6 @@ class LabApi:
         the standby of a Multi-AZ instance if "standby" is true.
         """
         if "kind" in body:
-            from aurora_lab.emulator.controlplane.lab_api.faults import apply_fault
-
             try:
                 return apply_fault(self._region, body)
             except ClusterError as error:

@@ -4,9 +4,12 @@ moto creates an ordinary key with a random id for such an alias, although it lis
 """
 
 import functools
-import importlib
 from collections.abc import Callable
 from typing import Any
+
+lazy from moto.kms import models
+lazy from moto.kms.exceptions import AccessDeniedException
+lazy from moto.kms.utils import RESERVED_ALIASE_TARGET_KEY_IDS
 
 from aurora_lab.emulator.controlplane.state.kms_keys import AWS_MANAGED_KEY_IDS
 
@@ -31,10 +34,7 @@ DENIED_ACTIONS = (
 
 def patch_aws_managed_keys(backend: Any) -> None:
     """Create each AWS managed key at its first use, under its fixed id, and deny changes to it."""
-    models = importlib.import_module("moto.kms.models")
-    ids_by_alias = (
-        importlib.import_module("moto.kms.utils").RESERVED_ALIASE_TARGET_KEY_IDS | AWS_MANAGED_KEY_IDS
-    )
+    ids_by_alias = RESERVED_ALIASE_TARGET_KEY_IDS | AWS_MANAGED_KEY_IDS
     aliases_by_id = {key_id: alias for alias, key_id in ids_by_alias.items()}
     original_get_key_id = backend.get_key_id
 
@@ -64,7 +64,7 @@ def patch_aws_managed_keys(backend: Any) -> None:
         def guarded(*args: Any, **kwargs: Any) -> Any:
             name = (*args, *kwargs.values())[0]
             if name in ids_by_alias or get_key_id(name) in aliases_by_id:
-                raise importlib.import_module("moto.kms.exceptions").AccessDeniedException(
+                raise AccessDeniedException(
                     f"You are not authorized to perform: kms:{action} on resource: {name} because it is an AWS "
                     "managed key. For a key that you control, use CreateKey."
                 )

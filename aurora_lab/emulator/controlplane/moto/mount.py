@@ -4,14 +4,17 @@ moto is imported lazily at the first request to one of them, which costs 0.4 s a
 `persistence/` restores a service's resources at its first request, and commits each change before it is answered.
 """
 
-import importlib
 import logging
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, nullcontext
 from functools import partial
-from pkgutil import resolve_name
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
+lazy from wsgiref.types import WSGIApplication, WSGIEnvironment
+
+lazy import botocore.model as botocore_model
+lazy from moto.backends import get_backend
+lazy from moto.moto_server.werkzeug_app import create_backend_app
 
 from aurora_lab.common.home import ACCOUNT, DEFAULT_REGION
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpResponse
@@ -21,12 +24,24 @@ from aurora_lab.emulator.controlplane.moto.version import require_tested_moto
 from aurora_lab.emulator.controlplane.security_groups.ec2 import patch_default_vpc_ids
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind, created_by
-from aurora_lab.emulator.runtime.lazy_imports import botocore_model
-
-if TYPE_CHECKING:
-    from _typeshed.wsgi import WSGIApplication, WSGIEnvironment
-
-    from aurora_lab.emulator.controlplane.moto.persistence.records import Persister
+lazy from aurora_lab.emulator.controlplane.moto import patches
+lazy from aurora_lab.emulator.controlplane.moto.aws_managed_keys import patch_aws_managed_keys
+lazy from aurora_lab.emulator.controlplane.moto.managed_policies import patch_iam
+lazy from aurora_lab.emulator.controlplane.moto.persistence import (
+    ec2,
+    events,
+    iam,
+    kms,
+    logs,
+    s3,
+    secretsmanager,
+    sns,
+    sqs,
+)
+lazy from aurora_lab.emulator.controlplane.moto.persistence.records import Persister
+lazy from aurora_lab.emulator.controlplane.moto.s3_patches import patch_s3
+lazy from aurora_lab.emulator.controlplane.moto.sns_patches import patch_sns
+lazy from aurora_lab.emulator.controlplane.notifications.eventbridge import patch_eventbridge
 
 log = logging.getLogger(__name__)
 
@@ -41,16 +56,16 @@ Aurora's own services are excluded, because moto's versions don't behave like Au
 DOWNSTREAM_SERVICES: Final[Mapping[str, Sequence[str]]] = {"sns": ("sqs",), "events": ("sns", "logs")}
 """The services that each service delivers messages to. moto needs them to be loaded first."""
 
-PERSISTERS: Final = {
-    "ec2": "aurora_lab.emulator.controlplane.moto.persistence.ec2:open_persister",
-    "events": "aurora_lab.emulator.controlplane.moto.persistence.events:open_persister",
-    "iam": "aurora_lab.emulator.controlplane.moto.persistence.iam:open_persister",
-    "kms": "aurora_lab.emulator.controlplane.moto.persistence.kms:open_persister",
-    "logs": "aurora_lab.emulator.controlplane.moto.persistence.logs:open_persister",
-    "s3": "aurora_lab.emulator.controlplane.moto.persistence.s3:open_persister",
-    "secretsmanager": "aurora_lab.emulator.controlplane.moto.persistence.secretsmanager:open_persister",
-    "sns": "aurora_lab.emulator.controlplane.moto.persistence.sns:open_persister",
-    "sqs": "aurora_lab.emulator.controlplane.moto.persistence.sqs:open_persister",
+PERSISTERS: Final[Mapping[str, Callable[[], Callable[..., Persister]]]] = {
+    "ec2": lambda: ec2.open_persister,
+    "events": lambda: events.open_persister,
+    "iam": lambda: iam.open_persister,
+    "kms": lambda: kms.open_persister,
+    "logs": lambda: logs.open_persister,
+    "s3": lambda: s3.open_persister,
+    "secretsmanager": lambda: secretsmanager.open_persister,
+    "sns": lambda: sns.open_persister,
+    "sqs": lambda: sqs.open_persister,
 }
 GLOBAL_SERVICES: Final = ("iam", "s3")
 """All Regions share one backend of these services, and so one persister."""
@@ -173,40 +188,29 @@ class MotoMount:
     def _load_app(self, service: str) -> WSGIApplication:
         if service not in self._apps:
             require_tested_moto()
-            from aurora_lab.emulator.controlplane.moto import patches
-
-            module = importlib.import_module("moto.moto_server.werkzeug_app")
             if service == "ec2":
                 # Creating the application would create us-east-1's backend, with random ids.
                 for region in (self._region, "us-east-1"):
                     with patch_default_vpc_ids():
                         self._get_backend("ec2", region)
-            app = module.create_backend_app(service)
+            app = create_backend_app(service)
             if service == "ec2":
                 patches.patch_vpc_endpoint_services()
                 patches.patch_vpcs(self._get_backend("ec2"))
                 patches.patch_regions(self._get_backend("ec2"))
             elif service == "iam":
-                resolve_name("aurora_lab.emulator.controlplane.moto.managed_policies:patch_iam")(
-                    self._get_backend("iam")
-                )
+                patch_iam(self._get_backend("iam"))
             elif service == "kms":
                 patches.patch_kms(self._get_backend("kms"), f"arn:aws:kms:{self._region}:{self._account}:")
-                resolve_name("aurora_lab.emulator.controlplane.moto.aws_managed_keys:patch_aws_managed_keys")(
-                    self._get_backend("kms")
-                )
+                patch_aws_managed_keys(self._get_backend("kms"))
             elif service == "s3":
-                resolve_name("aurora_lab.emulator.controlplane.moto.s3_patches:patch_s3")()
+                patch_s3()
             elif service == "sqs":
                 patches.patch_sqs(self._get_backend("sqs"), self._lock, self._long_poll_slots)
             elif service == "sns":
-                resolve_name("aurora_lab.emulator.controlplane.moto.sns_patches:patch_sns")(
-                    self._get_backend("sns")
-                )
+                patch_sns(self._get_backend("sns"))
             elif service == "events":
-                resolve_name("aurora_lab.emulator.controlplane.notifications.eventbridge:patch_eventbridge")(
-                    self._get_backend("events"), self._get_backend
-                )
+                patch_eventbridge(self._get_backend("events"), self._get_backend)
             with created_by(""):  # moto's default resources are everybody's
                 self._restore(service, app)
             self._apps[service] = app
@@ -221,7 +225,7 @@ class MotoMount:
         ):
             if (key := _persister_key(service, region.name)) not in self._persisters:
                 backend = self._get_backend(service, region.name)
-                self._persisters[key] = resolve_name(PERSISTERS[service])(region, backend, app)
+                self._persisters[key] = PERSISTERS[service]()(region, backend, app)
 
     def _restore_related(self, service: str) -> None:
         if (region := self._persist_in) is None:
@@ -237,7 +241,7 @@ class MotoMount:
 
     def _get_backend(self, service: str, region: str = "") -> Any:
         region = region or self._region
-        backends = importlib.import_module("moto.backends").get_backend(service)
+        backends: Any = get_backend(service)
         account_backends = backends[self._account]
         # Resources that belong to no Region are stored under their partition.
         return account_backends[region if region in account_backends.regions else "aws"]

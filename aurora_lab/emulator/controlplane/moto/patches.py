@@ -1,12 +1,15 @@
 """Patches moto's backends where their validation or lookups differ from AWS's."""
 
 import functools
-import importlib
 import inspect
 import threading
 import time
 from collections.abc import Callable
 from typing import Any
+
+lazy import flask
+lazy from moto.ec2 import exceptions as errors
+lazy from moto.ec2.models import vpcs
 
 from aurora_lab.emulator.controlplane.api.long_polling import RECHECK_SECONDS, LongPollSlots
 from aurora_lab.emulator.controlplane.region_manager import rds_region_names
@@ -50,13 +53,11 @@ def patch_vpc_endpoint_services() -> None:
     Those backends take seconds to load, and some need packages that the lab doesn't install. Only S3's entries are
     taken from its backend, because it also has a gateway endpoint.
     """
-    vpcs: Any = importlib.import_module("moto.ec2.models.vpcs")
     vpcs.IMPLEMENTED_ENDPOINT_SERVICES = vpcs.COVERED_ENDPOINT_SERVICES = ["s3"]
 
 
 def patch_vpcs(backend: Any) -> None:
     """Validate a security group's VPC, and give a new default VPC the ids that the RDS API reports."""
-    errors = importlib.import_module("moto.ec2.exceptions")
     create_default_vpc = backend.create_default_vpc
     delete_subnet = backend.delete_subnet
     delete_vpc = backend.delete_vpc
@@ -120,7 +121,6 @@ def patch_sqs(backend: Any, lock: threading.Condition, long_poll_slots: LongPoll
     A poll returns immediately if too many are already waiting. It takes no message after its client disconnects.
     """
     original_receive = backend.receive_message
-    flask = importlib.import_module("flask")
 
     @functools.wraps(original_receive)
     def receive_message(

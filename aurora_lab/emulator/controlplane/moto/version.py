@@ -4,9 +4,10 @@ The lab uses moto's private attributes. Under another version, resources could s
 then be stored that way.
 """
 
-import importlib
 import re
 from typing import Final
+
+lazy import moto
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 
@@ -16,7 +17,7 @@ REQUIREMENT: Final = "moto>={}.{}.{},<={}.{}.{}".format(*OLDEST_TESTED, *NEWEST_
 
 
 def require_tested_moto() -> None:
-    version = importlib.import_module("moto").__version__
+    version = moto.__version__
     if not OLDEST_TESTED <= tuple(map(int, re.findall(r"\d+", version))) <= NEWEST_TESTED:
         # No SDK retries HTTP 501.
         raise AwsError(

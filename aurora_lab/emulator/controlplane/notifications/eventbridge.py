@@ -5,7 +5,6 @@ SQS queues, SNS topics and log groups. PutTargets refuses any other target.
 """
 
 import functools
-import importlib
 import json
 import logging
 import re
@@ -15,6 +14,10 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
 from typing import Any
+
+lazy from moto.events.exceptions import ValidationException
+lazy from moto.events.models import EventPattern
+lazy from moto.events.responses import EventsHandler
 
 from aurora_lab.emulator.controlplane.api.codec.scalars import to_utc_datetime
 from aurora_lab.emulator.controlplane.api.errors import not_implemented_error
@@ -34,7 +37,7 @@ def patch_eventbridge(backend: Any, get_backend: BackendLookup) -> None:
     """Make moto's EventBridge deliver events through this module, and refuse features that it would silently ignore."""
     put_rule = backend.put_rule
     put_targets = backend.put_targets
-    validation_error = importlib.import_module("moto.events.exceptions").ValidationException
+    validation_error = ValidationException
 
     @functools.wraps(put_rule)
     def patched_put_rule(name: str, **params: Any) -> Any:
@@ -71,7 +74,7 @@ def patch_eventbridge(backend: Any, get_backend: BackendLookup) -> None:
     backend.put_targets = patched_put_targets
     backend.create_archive = refuse_archive
     # moto's TestEventPattern is a stub that returns nothing.
-    importlib.import_module("moto.events.responses").EventsHandler.test_event_pattern = _test_event_pattern
+    EventsHandler.test_event_pattern = _test_event_pattern
 
 
 def put_on_default_bus(backend: Any, event: Mapping[str, Any]) -> None:
@@ -102,7 +105,7 @@ def render_target_input(
 
 def _test_event_pattern(handler: Any) -> tuple[str, Document]:
     """Implement TestEventPattern as a method of moto's request handler."""
-    patterns = importlib.import_module("moto.events.models").EventPattern
+    patterns = EventPattern
     pattern = handler._get_param("EventPattern")
     event = json.loads(handler._get_param("Event"))
     return json.dumps({"Result": patterns.load(pattern).matches_event(event)}), handler.response_headers

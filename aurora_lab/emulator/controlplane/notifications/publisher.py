@@ -27,6 +27,7 @@ from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags, ta
 from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document
+lazy from aurora_lab.emulator.controlplane.notifications.eventbridge import put_on_default_bus
 
 POLL_SECONDS = 0.25
 """The time between two reads of the event log, while there are subscribers."""
@@ -36,8 +37,6 @@ MotoOpener = Callable[[str], AbstractContextManager[Any]]
 
 class EventPublisher(ReconcilingComponent):
     """The only thread that publishes to SNS and EventBridge."""
-
-    action_classes = ("aurora_lab.emulator.controlplane.notifications.actions:SubscriptionActions",)
 
     def __init__(self, region: RegionState) -> None:
         super().__init__(region, "notifications", POLL_SECONDS)
@@ -70,8 +69,6 @@ class EventPublisher(ReconcilingComponent):
                 _publish_to_sns(self.open_moto, message)
             else:
                 with self.open_moto("events") as events:
-                    from aurora_lab.emulator.controlplane.notifications.eventbridge import put_on_default_bus
-
                     put_on_default_bus(events, message)
         store = self.region.store
         return POLL_SECONDS if any(store.view(SUBSCRIPTION)) or any(store.view(EVENT_RULE)) else None

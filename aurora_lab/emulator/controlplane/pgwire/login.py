@@ -4,6 +4,8 @@ import socket
 from collections.abc import Iterable
 from contextlib import suppress
 
+lazy import scramp  # type: ignore[import-untyped]
+
 from aurora_lab.common.tls import unverified_client_context
 from aurora_lab.emulator.controlplane.pgwire.messages import (
     Channel,
@@ -15,7 +17,6 @@ from aurora_lab.emulator.controlplane.pgwire.messages import (
 )
 from aurora_lab.emulator.dataplane.connections import Address
 from aurora_lab.emulator.endpoints.handshake import SSL_REQUEST
-from aurora_lab.emulator.runtime.lazy_imports import scramp
 
 SASL_MECHANISM = "SCRAM-SHA-256"
 AUTH_CLEARTEXT_PASSWORD, AUTH_SASL, AUTH_SASL_CONTINUE, AUTH_SASL_FINAL, AUTH_OK = (

@@ -9,6 +9,10 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from urllib.parse import parse_qsl, urlsplit
 
+lazy from botocore.auth import SigV4QueryAuth
+lazy from botocore.awsrequest import AWSRequest
+lazy from botocore.credentials import Credentials
+
 from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET
 
 _AMZ_DATE_FORMAT = "%Y%m%dT%H%M%SZ"
@@ -61,11 +65,6 @@ class AuthToken:
         return self.params.get("X-Amz-Credential", "").split("/")
 
     def _compute_signature(self, region: str, service: str, key: str, secret: str) -> str:
-        # Imported late: a region that receives no tokens does not need it.
-        from botocore.auth import SigV4QueryAuth
-        from botocore.awsrequest import AWSRequest
-        from botocore.credentials import Credentials
-
         auth = SigV4QueryAuth(Credentials(key, secret), service, region)
         address, _, query = self.text.partition("?")
         # Remove the signature, whose position varies between SDKs. The order of the other parameters doesn't matter.

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from time import monotonic
-from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
+from typing import Any, NamedTuple
 
 from aurora_lab.emulator.controlplane.iam_authentication.token_validation import (
     build_token_audience,
@@ -50,11 +50,8 @@ from aurora_lab.emulator.controlplane.state.metrics import StatisticSet
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.connections import Address
 from aurora_lab.emulator.endpoints.dns import Record, Target
-
-if TYPE_CHECKING:
-    from aurora_lab.emulator.controlplane.proxies.listener import Credentials, EndpointConfig, ProxyListener
-    from aurora_lab.emulator.controlplane.proxies.pool import ConnectionPool, PoolConfig
-
+lazy from aurora_lab.emulator.controlplane.proxies.listener import Credentials, EndpointConfig, ProxyListener
+lazy from aurora_lab.emulator.controlplane.proxies.pool import ConnectionPool, PoolConfig, PoolMetrics
 
 POLL_SECONDS = 0.5
 METRICS_INTERVAL_SECONDS = 60.0
@@ -93,14 +90,6 @@ class CachedTarget:
 
 class ProxyController(ReconcilingComponent):
     """The component for a Region's proxies. Each proxy has a connection pool, and all share one listener."""
-
-    action_classes: ClassVar[Sequence[str]] = (
-        "aurora_lab.emulator.controlplane.proxies.actions:ProxyActions",
-        "aurora_lab.emulator.controlplane.proxies.target_actions:ProxyTargetActions",
-    )
-    before_moto_hooks: ClassVar[Mapping[str, str]] = {
-        "logs": "aurora_lab.emulator.controlplane.proxies.controller:export_proxy_logs"
-    }
 
     def __init__(self, region: RegionState) -> None:
         merge_duplicate_proxies(region)
@@ -213,15 +202,10 @@ class ProxyController(ReconcilingComponent):
         with self._lock:
             if self._listener is not None:
                 return False
-            # Imported lazily, because a region without a proxy doesn't need it.
-            from aurora_lab.emulator.controlplane.proxies.listener import ProxyListener
-
             self._listener = ProxyListener(self.region.certificate, self.region.key, self._resolve_host)
             return True
 
     def _get_pool(self, proxy: Proxy) -> ConnectionPool:
-        from aurora_lab.emulator.controlplane.proxies.pool import ConnectionPool
-
         proxy_id = proxy_resource_id(proxy)
         with self._lock:
             if proxy_id not in self._pools:
@@ -252,8 +236,6 @@ class ProxyController(ReconcilingComponent):
         raise RefusedError("08006", f"no RDS proxy has the endpoint {host}")
 
     def _build_endpoint_config(self, proxy: Proxy, host: str, *, read_only: bool) -> EndpointConfig:
-        from aurora_lab.emulator.controlplane.proxies.listener import EndpointConfig
-
         proxy_id = proxy_resource_id(proxy)
         name = proxy["DBProxyName"]
 
@@ -278,8 +260,6 @@ class ProxyController(ReconcilingComponent):
         )
 
     def _find_credentials(self, proxy_id: str, user: str) -> Credentials | None:
-        from aurora_lab.emulator.controlplane.proxies.listener import Credentials
-
         proxy = self.region.store.get(PROXY, proxy_id)
         if proxy is not None:
             for auth in proxy["Auth"]:
@@ -339,8 +319,6 @@ class ProxyController(ReconcilingComponent):
         return cached
 
     def _get_pool_config(self, proxy_id: str) -> PoolConfig:
-        from aurora_lab.emulator.controlplane.proxies.pool import PoolConfig
-
         cached = self._get_target(proxy_id)
         if cached is None:
             return PoolConfig(0, 0, 0.0, "")
@@ -374,8 +352,6 @@ class ProxyController(ReconcilingComponent):
         self._log_lines.append((proxy_name, int(datetime.now(UTC).timestamp() * 1000), line))
 
     def _record_metrics(self, proxy: Proxy) -> None:
-        from aurora_lab.emulator.controlplane.proxies.pool import PoolMetrics
-
         pool = self._get_pool(proxy)
         pool_metrics, pool.metrics = pool.metrics, PoolMetrics()
         values: dict[str, Any] = {

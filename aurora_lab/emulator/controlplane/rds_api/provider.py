@@ -9,11 +9,12 @@ from contextlib import suppress
 from functools import cache, wraps
 from inspect import getmembers, isfunction
 from pathlib import Path
-from pkgutil import resolve_name
 from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.api.long_polling import long_poll
+from aurora_lab.emulator.controlplane.blue_green.actions import BlueGreenActions
+from aurora_lab.emulator.controlplane.branches import BranchActions
 from aurora_lab.emulator.controlplane.clusters.backtracks import BacktrackActions
 from aurora_lab.emulator.controlplane.clusters.deletion import ClusterDeletionActions
 from aurora_lab.emulator.controlplane.clusters.documents import get_instance
@@ -22,10 +23,18 @@ from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceA
 from aurora_lab.emulator.controlplane.clusters.maintenance_actions import MaintenanceActions
 from aurora_lab.emulator.controlplane.clusters.restores import ClusterRestoreActions
 from aurora_lab.emulator.controlplane.clusters.roles import ClusterRoleActions
-from aurora_lab.emulator.controlplane.components import COMPONENTS
+from aurora_lab.emulator.controlplane.clusters.snapshots import ClusterSnapshotActions
 from aurora_lab.emulator.controlplane.controllers.scheduling import WAITER_HOLD_SECONDS
-from aurora_lab.emulator.controlplane.global_databases.actions import GlobalAwareClusterActions
+from aurora_lab.emulator.controlplane.data_api.provider import HttpEndpointActions
+from aurora_lab.emulator.controlplane.global_databases.actions import (
+    GlobalAwareClusterActions,
+    GlobalClusterActions,
+)
+from aurora_lab.emulator.controlplane.global_databases.failover_actions import GlobalFailoverActions
+from aurora_lab.emulator.controlplane.notifications.actions import SubscriptionActions
 from aurora_lab.emulator.controlplane.parameters.actions import ParameterActions
+from aurora_lab.emulator.controlplane.proxies.actions import ProxyActions
+from aurora_lab.emulator.controlplane.proxies.target_actions import ProxyTargetActions
 from aurora_lab.emulator.controlplane.rds_api.empty_lists import add_empty_list_actions
 from aurora_lab.emulator.controlplane.rds_instances.actions import RdsInstanceActions
 from aurora_lab.emulator.controlplane.rds_instances.automated_backups import AutomatedBackupActions
@@ -37,8 +46,10 @@ from aurora_lab.emulator.controlplane.rds_instances.documents import (
 from aurora_lab.emulator.controlplane.rds_instances.migrations import MigrationActions
 from aurora_lab.emulator.controlplane.rds_instances.orderable_options import RdsOrderableActions
 from aurora_lab.emulator.controlplane.rds_instances.restores import RdsRestoreActions
+from aurora_lab.emulator.controlplane.rds_instances.snapshot_actions import RdsSnapshotActions
 from aurora_lab.emulator.controlplane.replica_clusters.actions import ReplicaClusterActions
 from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, RDS_POSTGRES, is_rds_instance
+from aurora_lab.emulator.controlplane.server_logs.actions import ServerLogActions
 from aurora_lab.emulator.controlplane.simple_resources.account import AccountActions
 from aurora_lab.emulator.controlplane.simple_resources.certificates import CertificateActions
 from aurora_lab.emulator.controlplane.simple_resources.engines import EngineActions
@@ -48,11 +59,22 @@ from aurora_lab.emulator.controlplane.simple_resources.option_groups import Opti
 from aurora_lab.emulator.controlplane.simple_resources.subnets import SubnetGroupActions
 from aurora_lab.emulator.controlplane.simple_resources.tags import TagActions
 from aurora_lab.emulator.controlplane.state.arns import parse_arn
-from aurora_lab.emulator.controlplane.state.component import Actions, Component
+from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document
 
-STANDALONE_ACTION_CLASSES: Final = (
+ACTION_CLASSES: Final = (
+    BlueGreenActions,
+    BranchActions,
+    ClusterSnapshotActions,
+    HttpEndpointActions,
+    GlobalClusterActions,
+    GlobalFailoverActions,
+    SubscriptionActions,
+    ProxyActions,
+    ProxyTargetActions,
+    RdsSnapshotActions,
+    ServerLogActions,
     GlobalAwareClusterActions,
     ClusterDeletionActions,
     BacktrackActions,
@@ -161,17 +183,14 @@ class SharedActions(Actions):
         )
 
 
-def build_rds_provider(components: Iterable[type[Component]] = COMPONENTS) -> type:
+def build_rds_provider(action_classes: Iterable[type[Actions]] = ACTION_CLASSES) -> type:
     """Build a class with one method per RDS action. Missing actions get a "not implemented" error.
 
     Raises TypeError if two classes define the same action, unless `SharedActions` dispatches between them.
     """
     shared = _action_methods(SharedActions)
     methods = dict(shared)
-    for actions_class in (
-        *(resolve_name(name) for component in components for name in component.action_classes),
-        *STANDALONE_ACTION_CLASSES,
-    ):
+    for actions_class in action_classes:
         class_methods = _action_methods(actions_class)
         if duplicates := class_methods.keys() & methods.keys() - shared.keys():
             raise TypeError(

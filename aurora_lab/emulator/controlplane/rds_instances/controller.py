@@ -28,6 +28,7 @@ from aurora_lab.emulator.dataplane.images import BackupError
 from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
 from aurora_lab.emulator.dataplane.types import ClusterError, InstanceSpec, Measurement
 from aurora_lab.emulator.runtime.base import ToolError
+lazy from aurora_lab.emulator.dataplane.rds_backup import RdsWalArchiver
 
 log = logging.getLogger(__name__)
 ReplicationGroup = list[Instance]
@@ -41,8 +42,6 @@ class RdsInstanceController(Controller[ReplicationGroup]):
     """The only thread that starts, stops, promotes or removes the servers of one replication group."""
 
     def __init__(self, region: RegionState, resource_id: str, next_step: NextStep) -> None:
-        from aurora_lab.emulator.dataplane.rds_backup import RdsWalArchiver
-
         super().__init__(region, resource_id, next_step)
         assert isinstance(self.plane, RdsInstancePlane)
         self.rds_plane = self.plane

@@ -164,7 +164,6 @@ class RdsSnapshotController(BaseSnapshotController[InstanceSnapshot]):
         older than the backup    delete it; with a retention period of 0, delete all
     """
 
-    action_classes = ("aurora_lab.emulator.controlplane.rds_instances.snapshot_actions:RdsSnapshotActions",)
     kind = INSTANCE_SNAPSHOT_KIND
     images_folder = "db-snapshots"
 

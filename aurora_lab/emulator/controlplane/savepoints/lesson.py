@@ -11,6 +11,8 @@ from dataclasses import dataclass, replace
 from functools import partial
 from itertools import pairwise
 
+lazy import psycopg
+
 from aurora_lab.common.changes import Change, Preview, Verb
 from aurora_lab.emulator.controlplane.lab_api.lookups import LabError
 from aurora_lab.emulator.controlplane.savepoints import settings
@@ -45,7 +47,6 @@ from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.dataplane.write_history import UNREADABLE_DATA, find_deletions
-from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
 log = logging.getLogger(__name__)
 

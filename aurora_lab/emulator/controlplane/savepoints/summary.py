@@ -5,6 +5,8 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
+lazy import psycopg
+
 from aurora_lab.common.changes import ONE_WAY_CHANGES, Change, Verb
 from aurora_lab.emulator.controlplane.savepoints.resources import Resource, find_plane
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, TAGS
@@ -13,7 +15,6 @@ from aurora_lab.emulator.controlplane.state.deployments import BLUE_GREEN
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.plane import ClusterPlane
 from aurora_lab.emulator.dataplane.types import ClusterError
-from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
 REWRITING_STATUSES = ("creating", "upgrading", "backtracking")
 """In these statuses, the region itself writes to a database."""

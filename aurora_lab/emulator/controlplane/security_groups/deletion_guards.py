@@ -4,8 +4,9 @@ On AWS, their network interfaces block deletion (EC2 API `DeleteSecurityGroup`, 
 moto serves EC2, and doesn't know about databases.
 """
 
-import importlib
 from typing import Any
+
+lazy from moto.ec2 import exceptions as errors
 
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
@@ -31,7 +32,6 @@ from aurora_lab.emulator.controlplane.store import Document
 
 def install_deletion_guards(region: RegionState, backend: Any) -> None:
     """Patch moto's EC2 backend, so that it refuses to delete security groups, subnets and VPCs that are in use."""
-    errors = importlib.import_module("moto.ec2.exceptions")
     delete_group = backend.delete_security_group
     delete_subnet = backend.delete_subnet
     delete_vpc = backend.delete_vpc

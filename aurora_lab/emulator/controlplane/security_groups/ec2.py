@@ -1,9 +1,10 @@
 """Connects moto's EC2 to RDS: summaries of subnets and VPCs that RDS reads, and the ids of the default VPC."""
 
-import importlib
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
+
+lazy from moto.ec2 import models
 
 from aurora_lab.common.patching import patched
 from aurora_lab.emulator.controlplane.security_groups.vpc_summaries import (
@@ -39,7 +40,6 @@ def store_network_summaries(region: RegionState, backend: Any) -> None:
 @contextmanager
 def patch_default_vpc_ids() -> Iterator[None]:
     """Make moto give its default VPC, subnets and security group the ids that the RDS API reports."""
-    models = importlib.import_module("moto.ec2.models")
     subnets = iter(DEFAULT_SUBNETS)
     random_subnet_id = models.subnets.random_subnet_id
     with (

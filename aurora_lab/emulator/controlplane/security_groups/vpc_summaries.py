@@ -1,8 +1,9 @@
 """Summarizes each VPC in the store, so that RDS can check placement and evaluate rules without loading EC2."""
 
-import importlib
 from collections.abc import Mapping
 from typing import Any, Final
+
+lazy from moto.ec2.models.security_groups import SecurityGroupRule
 
 from aurora_lab.emulator.controlplane.simple_resources.subnets import (
     DEFAULT_GROUP_NAME,
@@ -20,7 +21,7 @@ SUBNET_RECORD: Final = Kind[Document]("ec2:Subnet")
 def add_rule_to_new_default_groups(region: RegionState, backend: Any) -> None:
     """Let the default group of a new VPC allow traffic from its members, as on AWS. moto's allows none."""
     stored = region.store.view(EC2_SECURITY_GROUP)
-    rule_class = importlib.import_module("moto.ec2.models.security_groups").SecurityGroupRule
+    rule_class = SecurityGroupRule
     for vpc_id in backend.vpcs:
         group = _default_group(backend, vpc_id)
         if group is not None and group.id not in stored and not group.ingress_rules:

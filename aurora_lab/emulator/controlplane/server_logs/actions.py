@@ -1,9 +1,8 @@
 """The server log component, and its actions DescribeDBLogFiles and DownloadDBLogFilePortion."""
 
 import threading
-from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Any, ClassVar
+from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.clusters.documents import get_instance
@@ -131,13 +130,6 @@ class ServerLogActions(Actions):
 
 class ServerLogComponent(Component):
     """Serves the logs of DB instances through the RDS API and CloudWatch Logs."""
-
-    action_classes: ClassVar[Sequence[str]] = (
-        "aurora_lab.emulator.controlplane.server_logs.actions:ServerLogActions",
-    )
-    before_moto_hooks: ClassVar[Mapping[str, str]] = {
-        "logs": "aurora_lab.emulator.controlplane.server_logs.actions:export_server_logs"
-    }
 
     def __init__(self, region: RegionState) -> None:
         super().__init__(region)

@@ -7,7 +7,6 @@ import logging
 import re
 import threading
 from collections.abc import Mapping, Sequence
-from typing import ClassVar
 
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.endpoints.dns import Record
@@ -69,16 +68,6 @@ class Component:
 
     Each Region has one instance of every class listed in `controlplane/components.py`.
     """
-
-    action_classes: ClassVar[Sequence[str]] = ()
-    """The classes that implement the component's RDS actions, as `module:class`.
-
-    They are strings so that the API can be imported later, while the first servers are starting.
-    """
-    before_moto_hooks: ClassVar[Mapping[str, str]] = {}
-    """Maps a moto service to a `module:function`, called with the region and moto's backend before each request."""
-    after_moto_hooks: ClassVar[Mapping[str, str]] = {}
-    """Like `before_moto_hooks`, but called after each request."""
 
     def __init__(self, region: RegionState) -> None:
         self.region = region

@@ -18,8 +18,8 @@ import shutil
 import struct
 from functools import cache
 from pathlib import Path
+lazy import tarfile
 
-from aurora_lab.emulator.runtime.lazy_imports import tarfile
 from aurora_lab.emulator.runtime.package_cache import cache_folder, make_world_readable
 
 LOCALE_NAME = "en_US.UTF-8"

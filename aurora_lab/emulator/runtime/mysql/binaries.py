@@ -20,7 +20,6 @@ from aurora_lab.emulator.runtime import ownership, package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.binaries import Binaries
 from aurora_lab.emulator.runtime.downloads import NoBuildError
-from aurora_lab.emulator.runtime.lazy_imports import installer
 from aurora_lab.emulator.runtime.mysql.libraries import find_compiled_library
 from aurora_lab.emulator.runtime.mysql.versions import (
     DEFAULT_VERSION,
@@ -29,6 +28,8 @@ from aurora_lab.emulator.runtime.mysql.versions import (
     parse_version,
     server_version,
 )
+lazy from aurora_lab.emulator.runtime import installer
+lazy from aurora_lab.emulator.runtime.mysql.local_build import ensure_local_plugin
 
 CRASH_MARKER = "crashed"
 """The file that the plugin leaves in the data directory when ALTER SYSTEM CRASH ends a server."""
@@ -129,8 +130,6 @@ def ensure_plugin_folder(binaries: Binaries) -> Path:
 
     Raises RuntimeUnavailableError.
     """
-    from aurora_lab.emulator.runtime.mysql.local_build import ensure_local_plugin
-
     aurora = find_compiled_library("aurora") or ensure_local_plugin(package_cache.packages_folder())
     libraries = [aurora] if aurora else []
     clone = next(

@@ -52,7 +52,7 @@ def region(fake_region, tmp_path, monkeypatch):
 
     template = fake_region.engines.default.template
     speed_up_health_checks(monkeypatch)
-    monkeypatch.setitem(upgrade_steps.UPGRADE_CLASSES, "aurora-postgresql", f"{__name__}:FakeUpgrade")
+    monkeypatch.setattr(upgrade_steps, "EngineUpgrade", FakeUpgrade)
     fake_region.engines.get_or_install = lambda version: InstalledVersion(FakeRuntime(version), template)
     fake_region.cluster_plane_class = UpgradablePlane
     fake_region.create_cluster("shop", instances=2)

@@ -1,17 +1,15 @@
 """The `Codec` interface, and helpers that its implementations share."""
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
+
+lazy from botocore.model import OperationModel, ServiceModel, Shape
 
 from aurora_lab.emulator.controlplane.api.codec.error_responses import truncate_value
 from aurora_lab.emulator.controlplane.api.codec.validation import ParamPath, ParamViolation
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpRequest, HttpResponse
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
 from aurora_lab.emulator.controlplane.api.models import error_code
-
-if TYPE_CHECKING:
-    from botocore.model import OperationModel, ServiceModel, Shape
-
 
 UNSET_VALUES: tuple[object, ...] = (None, False, 0, "", [], {})
 """Parameter values that are equivalent to leaving the parameter out."""

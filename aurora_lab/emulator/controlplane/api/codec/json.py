@@ -4,7 +4,10 @@ import json
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import Any, NoReturn
+
+lazy import cbor2
+lazy from botocore.model import OperationModel, ServiceModel
 
 from aurora_lab.emulator.controlplane.api.codec.base import (
     UNSET_VALUES,
@@ -33,11 +36,6 @@ from aurora_lab.emulator.controlplane.api.codec.validation import InvalidInputEr
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpRequest, HttpResponse
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.api.models import error_shapes
-from aurora_lab.emulator.runtime.lazy_imports import cbor2
-
-if TYPE_CHECKING:
-    from botocore.model import OperationModel, ServiceModel
-
 
 JSON_TYPES: Mapping[str, tuple[type, ...]] = {
     "structure": (dict,),

@@ -2,7 +2,9 @@
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from botocore.model import OperationModel, ServiceModel
 
 from aurora_lab.emulator.controlplane.api.codec.base import find_operation, wire_name
 from aurora_lab.emulator.controlplane.api.codec.error_responses import (
@@ -21,9 +23,6 @@ from aurora_lab.emulator.controlplane.api.codec.scalars import (
 from aurora_lab.emulator.controlplane.api.codec.validation import InvalidInputError, ParamPath, ParamViolation
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpRequest, HttpResponse, parse_query_string
 from aurora_lab.emulator.controlplane.api.errors import AwsError
-
-if TYPE_CHECKING:
-    from botocore.model import OperationModel, ServiceModel
 
 MAX_FIELD_DEPTH = 12
 """The maximum number of dots in a field's name. No operation needs this many."""

@@ -6,8 +6,10 @@ These services have no raw payloads, and return everything in the body.
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from urllib.parse import parse_qs, unquote
+
+lazy from botocore.model import OperationModel, ServiceModel
 
 from aurora_lab.emulator.controlplane.api.codec.base import wire_name
 from aurora_lab.emulator.controlplane.api.codec.error_responses import WireProtocol, truncate_value
@@ -27,10 +29,6 @@ from aurora_lab.emulator.controlplane.api.codec.wsgi import (
     parse_query_string,
 )
 from aurora_lab.emulator.controlplane.api.errors import AwsError
-
-if TYPE_CHECKING:
-    from botocore.model import OperationModel, ServiceModel
-
 
 PATH_LABEL_PATTERN = re.compile(r"\{(\w+)(\+?)\}")
 

@@ -4,11 +4,9 @@ import base64
 import math
 import re
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-if TYPE_CHECKING:
-    from botocore.model import Shape
-
+lazy from botocore.model import Shape
 
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 INTEGER_BITS = {"integer": 31, "long": 63}

@@ -5,6 +5,7 @@ from functools import cache
 from aurora_lab.emulator.controlplane.api.codec.base import Codec
 from aurora_lab.emulator.controlplane.api.codec.error_responses import WireProtocol
 from aurora_lab.emulator.controlplane.api.models import service_model
+lazy from aurora_lab.emulator.controlplane.api.codec import json, query, rest_json
 
 
 @cache
@@ -14,9 +15,6 @@ def select_codec(service: str, client_protocol: WireProtocol | None = None) -> C
     If the service has several protocols, pick the client's, or else the first one other than CBOR. Raise ValueError
     if none is implemented.
     """
-    # Like the service models, the codecs aren't needed until the first AWS request.
-    from aurora_lab.emulator.controlplane.api.codec import json, query, rest_json
-
     model = service_model(service)
     protocols = model.metadata.get("protocols") or [model.metadata["protocol"]]
     if client_protocol in protocols:

@@ -4,11 +4,9 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-if TYPE_CHECKING:
-    from botocore.model import Shape
-
+lazy from botocore.model import Shape
 
 ParamPath = tuple[str | int, ...]
 """The member names and 1-based list positions that lead to a nested parameter."""

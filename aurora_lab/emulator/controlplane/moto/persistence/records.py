@@ -17,7 +17,8 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
+lazy from wsgiref.types import WSGIEnvironment
 
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpResponse
 from aurora_lab.emulator.controlplane.moto.persistence.requests import iter_strings, summarize_request
@@ -29,9 +30,6 @@ from aurora_lab.emulator.controlplane.moto.persistence.unrestored import (
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind, created_by
-
-if TYPE_CHECKING:
-    from _typeshed.wsgi import WSGIEnvironment
 
 log = logging.getLogger(__name__)
 

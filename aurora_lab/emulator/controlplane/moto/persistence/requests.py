@@ -5,13 +5,11 @@ import json
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 from urllib.parse import parse_qsl
+lazy from wsgiref.types import WSGIEnvironment
 
 import cbor2
-
-if TYPE_CHECKING:
-    from _typeshed.wsgi import WSGIEnvironment
 
 READ_PREFIXES: Final = ("BatchGet", "Describe", "Filter", "Get", "List", "Receive")
 """ReceiveMessage must never be undone, because other requests run while it waits."""

@@ -11,8 +11,9 @@ import os
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 from urllib.parse import parse_qs, urlencode
+lazy from wsgiref.types import WSGIEnvironment
 
 from moto.s3 import models, notifications
 
@@ -38,9 +39,6 @@ from aurora_lab.emulator.controlplane.moto.persistence.unrestored import (
 from aurora_lab.emulator.controlplane.moto.s3_content import PartFile
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind
-
-if TYPE_CHECKING:
-    from _typeshed.wsgi import WSGIEnvironment
 
 OBJECT_VERSION: Final = Kind[Document]("s3:ObjectVersion")
 """Their ids are ascending numbers of equal length, so the store returns an object's versions oldest first."""
