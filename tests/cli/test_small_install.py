@@ -23,7 +23,8 @@ def files(monkeypatch, tmp_path):
     )
     distributions = {"aurora-lab-region": SimpleNamespace(read_text=files.get)}
     monkeypatch.setattr(
-        "importlib.metadata.distribution", lambda name: distributions.get(name) or distribution(name)
+        "aurora_lab.cli.small_install.distribution",
+        lambda name: distributions.get(name) or distribution(name),
     )
     return files
 

@@ -20,7 +20,7 @@ def lab(tmp_path):
 
 def test_bill_starts_at_the_given_time(lab, monkeypatch):
     compute = Mock()
-    monkeypatch.setattr(cluster_bill, "compute_cluster_bill", compute)
+    patch_everywhere(monkeypatch, cluster_bill, compute_cluster_bill=compute)
     start = datetime(2026, 1, 2, tzinfo=UTC)
     lab.bill("shop", since=start)
     assert compute.call_args.kwargs["since"] == start

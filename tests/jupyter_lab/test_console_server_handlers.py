@@ -8,6 +8,7 @@ from aurora_lab.course.kernel import console_calls
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.jupyter import console_server
 from support.fakes.jupyter_server import BASE_URL, ExtensionServer
+from support.fakes.script import patch_everywhere
 
 CALLS = {"source": "", "title": "List", "language": "boto3", "cli": "aws rds list", "boto3": "rds.list()"}
 
@@ -29,7 +30,7 @@ def consoles(monkeypatch) -> list:
     created = []
     monkeypatch.setattr(console_server.ConsoleHandler, "_app", None)
     monkeypatch.setattr(
-        "aurora_lab.jupyter.console_app.create_jupyter_console",
+        "aurora_lab.jupyter.console_server.create_jupyter_console",
         lambda home, secret: created.append((home.folder, secret)) or staticmethod(echo),
     )
     return created
@@ -78,8 +79,8 @@ def test_view_that_fails_is_a_server_error(server):
 )
 def test_calls_are_inserted_and_recorded(server, monkeypatch, home, *, language, name, source, code):
     recorded = []
-    monkeypatch.setattr(
-        console_calls, "record_calls", lambda home, *texts: recorded.append((home.folder, *texts))
+    patch_everywhere(
+        monkeypatch, console_calls, record_calls=lambda home, *texts: recorded.append((home.folder, *texts))
     )
     source += f"# From the console: List\n{code}\n# End of the console's calls"
     assert server.call("console-calls", CALLS | {"language": language}) == (
@@ -102,7 +103,7 @@ def test_calls_that_cannot_be_inserted_get_a_message(server, monkeypatch, source
     def fail(*_):
         raise error
 
-    monkeypatch.setattr(console_calls, "record_calls", fail)
+    patch_everywhere(monkeypatch, console_calls, record_calls=fail)
     assert server.call("console-calls", CALLS | {"source": source}) == (200, {"message": message})
 
 

@@ -20,6 +20,7 @@ from aurora_lab.emulator.runtime.errors import PermanentStartError
 from aurora_lab.emulator.runtime.mysql import binaries, local_build
 from aurora_lab.emulator.runtime.mysql.libraries import SOURCE_FOLDER
 from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime
+from support.fakes.script import patch_everywhere
 from support.live.mysql_cluster import DATABASE, MASTER, MySqlCluster, make_mysql_cluster_factory
 from support.temp_folders import temporary_server_folder
 
@@ -42,7 +43,7 @@ def simulated_mac(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
         )
         monkeypatch.setattr(binaries, "find_compiled_library", lambda _name: None)
         build = local_build.ensure_local_plugin
-        monkeypatch.setattr(local_build, "ensure_local_plugin", lambda _packages: build(folder))
+        patch_everywhere(monkeypatch, local_build, ensure_local_plugin=lambda _packages: build(folder))
         yield
 
 

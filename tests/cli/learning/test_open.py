@@ -40,7 +40,7 @@ class FakeJupyter:
         self.channels: list[str] = []
         self.opened: list[str] = []
         patch.setattr(JupyterSession, "call_api", self._call_api)
-        patch.setattr("jupyter_client.blocking.client.BlockingKernelClient", self._connect)
+        patch.setattr("aurora_lab.cli.learning.single_exercise.BlockingKernelClient", self._connect)
         patch_imports(patch, open_module, can_open_browser=lambda environment: "PATH" in environment)
         patch_imports(patch, open_module, open_in_browser=lambda address, _page: self.opened.append(address))
         # Run the command's threads at once, so that their output has an order.

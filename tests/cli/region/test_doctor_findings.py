@@ -116,7 +116,7 @@ def test_containers_are_optional_but_can_replace_postgresql(
             raise RuntimeUnavailableError("Nothing runs.")
         return SimpleNamespace(name=runtime, close=Mock(), run_tool=Mock()), f"{runtime}: Docker: 27"
 
-    monkeypatch.setattr(select, "select_runtime", select_runtime)
+    patch_everywhere(monkeypatch, select, select_runtime=select_runtime)
     patch_imports(monkeypatch, doctor, find_binaries=Mock(side_effect=RuntimeUnavailableError("No server.")))
     assert summary(doctor.check_containers(home)) == expected
     assert summary(doctor.check_postgresql(home)) == ("missing", "No server.", can_replace)
@@ -288,6 +288,6 @@ def test_home_whose_containers_do_not_start_cannot_run(home, monkeypatch):
     runtime = SimpleNamespace(
         name="containers", close=Mock(), run_tool=Mock(side_effect=ToolError("ambiguous"))
     )
-    monkeypatch.setattr(select, "select_runtime", lambda *_: (runtime, "containers: Docker answers"))
+    patch_everywhere(monkeypatch, select, select_runtime=lambda *_: (runtime, "containers: Docker answers"))
     level, text, _ = summary(doctor.check_containers(home))
     assert (level, text.endswith("none starts: ambiguous"), runtime.close.called) == ("missing", True, True)

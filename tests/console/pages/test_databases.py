@@ -5,6 +5,7 @@ import pytest
 from aurora_lab.emulator.controlplane.replica_clusters import steps as replica_steps
 from support.console_client import ConsoleClient, text_of
 from support.fakes.region import FakeRegion
+from support.fakes.script import patch_everywhere
 
 
 def test_tree_has_clusters_with_their_instances_and_rds_instances(
@@ -46,7 +47,7 @@ def test_aurora_read_replica_and_its_source_have_their_roles_and_all_tabs(
     console_client: ConsoleClient, fake_lab: FakeRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # Fake servers don't replicate.
-    monkeypatch.setattr(replica_steps, "reconcile_replica_cluster", lambda *_: False)
+    patch_everywhere(monkeypatch, replica_steps, reconcile_replica_cluster=lambda *_: False)
     source = fake_lab.create_rds_instance()["DBInstanceArn"]
     fake_lab.rds(
         "CreateDBCluster",

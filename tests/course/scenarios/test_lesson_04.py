@@ -124,7 +124,7 @@ def test_probe_without_read_quorum_only_queries_a_reader(fakes):
     fakes.db.answers["measurements"] = [("shop-2", 5)]
     shown = []
     fakes.patch_imports(lesson_04, render_volume=lambda *args: args)
-    fakes.patch("IPython.display.display", shown.append)
+    fakes.patch("aurora_lab.course.scenarios.lesson_04.display", shown.append)
     StorageScenario(fakes.cluster).probe()
     assert shown == [
         (volume | {"hides_recovery": True}, "No commit: there is no writer", "Query on shop-2: answered")

@@ -48,8 +48,8 @@ def test_config_gets_the_plugin_and_the_keys_once_and_keeps_the_learners_setting
 
 @pytest.mark.parametrize("has_mysql", [True, False])
 def test_mysql_gets_launchers_only_once_it_is_installed(home, monkeypatch, has_mysql):
-    monkeypatch.setattr(
-        binaries, "is_installed", lambda version: has_mysql and version == launchers.DEFAULT_VERSION
+    patch_everywhere(
+        monkeypatch, binaries, is_installed=lambda version: has_mysql and version == launchers.DEFAULT_VERSION
     )
     launchers.configure_shell_clients(home, INFO, {"PATH": ""})
     python = ["exec", sys.executable, "-P", "-m"]

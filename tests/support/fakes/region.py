@@ -26,7 +26,6 @@ from aurora_lab.emulator.controlplane.rds_instances import snapshots
 from aurora_lab.emulator.controlplane.region import Region
 from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, active_server_id
 from aurora_lab.emulator.controlplane.state.component import Reconciler
-from aurora_lab.emulator.dataplane import rds_backup
 from aurora_lab.emulator.endpoints.certificates import copy_shared_ca, create_shared_ca
 from support.api.operations import ValidatingClient
 from support.fakes.planes import FakeBackup, FakePlane, FakeRdsPlane, take_fake_base_backup, track_transaction
@@ -238,7 +237,8 @@ def start_fake_region(
     region = FakeRegion(home, {} if planes is None else planes, 300.0)
     with (
         patch.object(snapshots, "take_base_backup", take_fake_base_backup),
-        patch.object(rds_backup, "RdsWalArchiver", FakeBackup),
+        patch("aurora_lab.emulator.controlplane.dsql.recovery.RdsWalArchiver", FakeBackup),
+        patch("aurora_lab.emulator.controlplane.rds_instances.controller.RdsWalArchiver", FakeBackup),
     ):
         if idle:
             region.stop_reconciling()

@@ -32,7 +32,7 @@ EXPIRED_CAUSE = "transaction has been terminated due to an idleness"
 
 @dataclass(slots=True)
 class OpenTransaction:
-    session: DataApiSession
+    session: "DataApiSession"  # noqa: UP037 - a dataclass would resolve the lazy import
     arns: tuple[str, str]
     """The ARNs of the cluster and the secret, as the client wrote them."""
     began_at: float = field(default_factory=monotonic)

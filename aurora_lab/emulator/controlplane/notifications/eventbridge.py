@@ -37,7 +37,6 @@ def patch_eventbridge(backend: Any, get_backend: BackendLookup) -> None:
     """Make moto's EventBridge deliver events through this module, and refuse features that it would silently ignore."""
     put_rule = backend.put_rule
     put_targets = backend.put_targets
-    validation_error = ValidationException
 
     @functools.wraps(put_rule)
     def patched_put_rule(name: str, **params: Any) -> Any:
@@ -58,7 +57,7 @@ def patch_eventbridge(backend: Any, get_backend: BackendLookup) -> None:
                     f"The target {target['Arn']} (only SQS queues, SNS topics and log groups are supported)"
                 )
             if (arn.region, arn.account) != (backend.region_name, backend.account_id):
-                raise validation_error(
+                raise ValidationException(
                     f"Parameter Arn is not valid. Reason: {target['Arn']} is not in this Region and account."
                 )
             transformer = target.get("InputTransformer") or {}
@@ -74,7 +73,7 @@ def patch_eventbridge(backend: Any, get_backend: BackendLookup) -> None:
     backend.put_targets = patched_put_targets
     backend.create_archive = refuse_archive
     # moto's TestEventPattern is a stub that returns nothing.
-    EventsHandler.test_event_pattern = _test_event_pattern
+    EventsHandler.test_event_pattern = _test_event_pattern  # type: ignore[method-assign, assignment]
 
 
 def put_on_default_bus(backend: Any, event: Mapping[str, Any]) -> None:
@@ -105,10 +104,9 @@ def render_target_input(
 
 def _test_event_pattern(handler: Any) -> tuple[str, Document]:
     """Implement TestEventPattern as a method of moto's request handler."""
-    patterns = EventPattern
     pattern = handler._get_param("EventPattern")
     event = json.loads(handler._get_param("Event"))
-    return json.dumps({"Result": patterns.load(pattern).matches_event(event)}), handler.response_headers
+    return json.dumps({"Result": EventPattern.load(pattern).matches_event(event)}), handler.response_headers
 
 
 def _send_to_targets(rule: Any, get_backend: BackendLookup, raw_event: Mapping[str, Any]) -> None:

@@ -83,7 +83,7 @@ class CachedTarget:
     instances: list[Instance]
     expires_at: float
     """The monotonic time at which to check the store for changes again."""
-    pool_config: PoolConfig | None = None
+    pool_config: "PoolConfig | None" = None  # noqa: UP037 - a dataclass would resolve the lazy import
     addresses: dict[bool, Sequence[Address]] = field(default_factory=dict)
     """The addresses of the readers (key True) and of the writers (key False)."""
 

@@ -41,7 +41,7 @@ def store_network_summaries(region: RegionState, backend: Any) -> None:
 def patch_default_vpc_ids() -> Iterator[None]:
     """Make moto give its default VPC, subnets and security group the ids that the RDS API reports."""
     subnets = iter(DEFAULT_SUBNETS)
-    random_subnet_id = models.subnets.random_subnet_id
+    random_subnet_id = models.subnets.random_subnet_id  # type: ignore[attr-defined]
     with (
         patched(models.vpcs, "random_vpc_id", lambda: DEFAULT_VPC_ID),
         patched(models.subnets, "random_subnet_id", lambda: next(subnets, None) or random_subnet_id()),

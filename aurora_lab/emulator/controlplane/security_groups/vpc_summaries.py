@@ -21,14 +21,13 @@ SUBNET_RECORD: Final = Kind[Document]("ec2:Subnet")
 def add_rule_to_new_default_groups(region: RegionState, backend: Any) -> None:
     """Let the default group of a new VPC allow traffic from its members, as on AWS. moto's allows none."""
     stored = region.store.view(EC2_SECURITY_GROUP)
-    rule_class = SecurityGroupRule
     for vpc_id in backend.vpcs:
         group = _default_group(backend, vpc_id)
         if group is not None and group.id not in stored and not group.ingress_rules:
             # moto revokes a rule only if its source has the same fields as one from the API.
             source = {"GroupId": group.id, "OwnerId": region.account, "UserId": region.account}
             group.ingress_rules.append(
-                rule_class(backend, "-1", group.id, None, None, {}, source, is_egress=False)
+                SecurityGroupRule(backend, "-1", group.id, None, None, {}, source, is_egress=False)
             )
 
 

@@ -74,9 +74,7 @@ def lab(read_back_region: ReadBackRegion, monkeypatch: pytest.MonkeyPatch) -> Re
     monkeypatch.setattr(upgrade_steps, "_change_version", change_version)
     # A fake cluster's restore window ends in 1970, so its retained backup would expire at once.
     monkeypatch.setattr(ClusterSnapshotController, "_expire_retained_backup", lambda *_: None)
-    monkeypatch.setattr(
-        "aurora_lab.emulator.controlplane.replica_clusters.steps.reconcile_replica_cluster", lambda *_: False
-    )
+    monkeypatch.setattr("aurora_lab.emulator.controlplane.region.reconcile_replica_cluster", lambda *_: False)
     return read_back_region
 
 

@@ -23,9 +23,7 @@ REPLICA = {
 @pytest.fixture
 def region(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[FakeRegion]:
     """A region with the RDS instance `pg`. Fake servers don't replicate, so the replica's steps don't run."""
-    monkeypatch.setattr(
-        "aurora_lab.emulator.controlplane.replica_clusters.steps.reconcile_replica_cluster", lambda *_: False
-    )
+    monkeypatch.setattr("aurora_lab.emulator.controlplane.region.reconcile_replica_cluster", lambda *_: False)
     with start_fake_region(tmp_path) as region:
         region.create_rds_instance(DBName="shop")
         yield region
