@@ -3,8 +3,6 @@
 import os
 from contextlib import suppress
 
-lazy from jupyterhub.singleuser import extension  # type: ignore[import-untyped]
-
 from aurora_lab.course.places import CourseError
 from aurora_lab.jupyter import server
 from aurora_lab.workshop.client import CLASS_URL_VARIABLE
@@ -20,7 +18,7 @@ def serve_for_jupyterhub(session: server.JupyterSession, notebook: str | None) -
     """Run JupyterLab as a JupyterHub single-user server. Raise CourseError on failure."""
     try:
         # Installed only on a hub's machine.
-        application = extension.JupyterHubSingleUser
+        from jupyterhub.singleuser import extension  # type: ignore[import-untyped]  # noqa: PLC0415
     except ImportError as error:
         raise CourseError(
             "JupyterHub started this command, but the package jupyterhub is not installed with aurora-lab. "
@@ -38,7 +36,7 @@ def serve_for_jupyterhub(session: server.JupyterSession, notebook: str | None) -
         replaced = ("--ServerApp.default_url=", "--LabApp.default_url=")
         arguments = [argument for argument in arguments if not argument.startswith(replaced)]
         arguments += [f"{option}/aurora-lab/start" for option in replaced]
-    server.run_server(application, arguments, session.log, lambda: None)
+    server.run_server(extension.JupyterHubSingleUser, arguments, session.log, lambda: None)
     if reporters:
         with suppress(CourseError, OSError):  # What the hub misses now is sent at the next start.
             reporter.get_reporter().report()
