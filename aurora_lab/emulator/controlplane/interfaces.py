@@ -14,7 +14,6 @@ from aurora_lab.emulator.controlplane.moto.mount import MotoMount
 from aurora_lab.emulator.controlplane.notifications.publisher import EventPublisher
 from aurora_lab.emulator.controlplane.proxies.controller import export_proxy_logs
 from aurora_lab.emulator.controlplane.region import Region
-from aurora_lab.emulator.controlplane.secrets_manager import sync_secrets_to_moto
 from aurora_lab.emulator.controlplane.server_logs.actions import export_server_logs
 from aurora_lab.emulator.controlplane.state.outages import is_region_down
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
@@ -26,6 +25,7 @@ lazy from aurora_lab.emulator.controlplane.dsql.provider import DsqlProvider
 lazy from aurora_lab.emulator.controlplane.insights.provider import InsightsProvider
 lazy from aurora_lab.emulator.controlplane.rds_api.provider import RdsProvider
 lazy from aurora_lab.emulator.controlplane.savepoints.api import SavepointApi
+lazy from aurora_lab.emulator.controlplane.secrets_manager import sync_secrets_to_moto
 lazy from aurora_lab.emulator.controlplane.tagging import TaggingProvider
 
 MAX_HELD_RESPONSES = 32
@@ -98,7 +98,7 @@ class HttpApplications:
             region.name,
             first.moto if first else None,
             before_hooks={
-                "secretsmanager": partial(sync_secrets_to_moto, region),
+                "secretsmanager": lambda backend: sync_secrets_to_moto(region, backend),
                 "logs": partial(_export_logs, region),
             },
             after_hooks={"kms": partial(wake_encrypted_databases, region)},
