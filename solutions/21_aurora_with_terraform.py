@@ -38,7 +38,7 @@
 # 21.4, 21.5 and 21.8 are optional. The first two come before 21.6, because they need the cluster.
 #
 # Have everybody run the first cell before class, or run `python -m aurora_lab.course.iac.terraform` as root on the
-# classroom server. On a Mac or on Arm, learners install OpenTofu themselves. Each apply takes 30 to 70 seconds: use
+# classroom server. On a Mac or on Arm, `terraform init` gets the AWS provider. Each apply takes 30 to 70 seconds: use
 # that time for the discussion questions. Grading a notebook takes several minutes, and needs Linux on x86-64.
 
 # %%

@@ -418,7 +418,7 @@ class Lab(LabHelpers, MySqlHelpers):
     def hand_over(self, lesson: str, *names: str) -> Card:
         """Give resources of yours to a lesson, whose cells may then change and delete them.
 
-        Use it for what you made for that lesson outside its cells, or with an earlier release of the lab.
+        Use it for what you made for that lesson outside its cells.
         """
         return hand_over(self._home, find_places(), lesson, names)
 
