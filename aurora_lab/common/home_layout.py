@@ -50,7 +50,7 @@ DATA: Layout = {
     "savepoints": {r"\d\d": {r"chunks|inactive|planes\.json|\d{19}\.(json|files)": None}},
 }
 _REGION: Layout = {
-    r"region\.((sqlite3|history)(-wal|-shm|-journal)?|json|lock|log(\.\d+)?|stderr|notices|runtime)": None,
+    r"region\.(((v1\.)?sqlite3|history)(-wal|-shm|-journal)?|json|lock|log(\.\d+)?|stderr|notices|runtime)": None,
     r"region\.objects": {r"\d{16}|part-[0-9a-f-]{36}": None},
     "certificates": {r"ca\.key|(global|node)-bundle\.pem|server\.(crt|key)|checked\.json": None},
 }

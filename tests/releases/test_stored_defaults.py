@@ -1,20 +1,15 @@
-"""Tests that updates keep the engine defaults that affect data, and report the one that changed: strict SQL mode.
+"""Tests that updates keep the engine defaults that affect data.
 
 If a pinned value fails, don't change it here. Give the new default only to a new engine version.
 """
 
-import json
 from pathlib import Path
 
 import pytest
 
-from aurora_lab.common.home import Home
 from aurora_lab.emulator.controlplane.parameters import aurora
-from aurora_lab.emulator.controlplane.startup_notices import pop_startup_notices
-from aurora_lab.emulator.controlplane.strict_mode import STRICT_SQL_MODE
 from aurora_lab.emulator.dataplane.mysql.server_options import build_server_options
 from aurora_lab.emulator.runtime.mysql.versions import MYSQL_VERSIONS
-from support.fakes.region import MASTER_LOGIN, start_fake_region
 
 VERSION_3, VERSION_842, VERSION_847 = (
     "8.0.mysql_aurora.3.05.2",
@@ -79,57 +74,3 @@ def test_postgresql_defaults_that_affect_data_are_pinned() -> None:
         "synchronous_commit": "on",
         "timezone": "UTC",
     }
-
-
-def test_only_cluster_that_lost_strict_mode_gets_one_event_and_notice(tmp_path: Path) -> None:
-    old, new = tmp_path / "old-template", tmp_path / "new-template"
-    (new / "mysql").mkdir(parents=True)
-    (new / "mysql/rds_configuration.ibd").touch()
-    group = {"DBClusterParameterGroupName": "strict"}
-    stored = {
-        "changed": (old, {"EngineVersion": VERSION_3}),
-        "newer": (new, {"EngineVersion": VERSION_3}),
-        "still-strict": (old, {"EngineVersion": VERSION_842}),
-        "with-group": (old, {"EngineVersion": VERSION_3, **group}),
-    }
-    with start_fake_region(tmp_path) as region:
-        region.rds(
-            "CreateDBClusterParameterGroup",
-            **group,
-            DBParameterGroupFamily="aurora-mysql8.0",
-            Description="a",
-        )
-        parameter = {
-            "ParameterName": "sql_mode",
-            "ParameterValue": STRICT_SQL_MODE,
-            "ApplyMethod": "immediate",
-        }
-        region.rds("ModifyDBClusterParameterGroup", **group, Parameters=[parameter])
-        for name, (template, request) in stored.items():
-            region.rds(
-                "CreateDBCluster", DBClusterIdentifier=name, Engine="aurora-mysql", **MASTER_LOGIN, **request
-            )
-            region.wait_for_status(name)
-            volume = (
-                tmp_path
-                / "data/clusters"
-                / region.describe_cluster(name)["DbClusterResourceId"].lower()
-                / "volume"
-            )
-            volume.mkdir(parents=True, exist_ok=True)
-            bootstrap_record = {
-                "template": str(template),
-                "first_log": "",
-                "master": None,
-                "database": None,
-                "replication": None,
-            }
-            (volume / "birth.json").write_text(json.dumps(bootstrap_record))
-        planes = region.planes
-    for count in (1, 0):
-        with start_fake_region(tmp_path, planes) as region:
-            events = [
-                each for each in region.rds("DescribeEvents")["Events"] if "sql_mode" in each["Message"]
-            ]
-            assert [each["SourceIdentifier"] for each in events] == ["changed"]
-            assert pop_startup_notices(Home(tmp_path)) == [events[0]["Message"]] * count

@@ -192,7 +192,7 @@ def _reversible_change(
 
 
 def _connection_variables() -> set[str]:
-    """Return the variables that every release of the lab sets when it points a shell at a region."""
+    """Return the variables that the lab sets when it points a shell at a region."""
     return {*AWS_ISOLATION_SETTINGS, *Home(Path(MISSING_FILE)).environment(UNREACHABLE_REGION)}
 
 

@@ -51,10 +51,10 @@ PLUGINS_SECTION = f"""\
 # Without the plugin, it would call real AWS.
 aurora_lab = {AWS_CLI_PLUGIN}
 """
-LEGACY_PLUGIN_ENTRY = re.compile(
-    r"^(# Keeps version 1 .*\n)?aurora_lab *= *aurora_lab\.region\.(outside\.)?aws_cli\b.*\n?", re.MULTILINE
+STALE_PLUGIN_ENTRY = re.compile(
+    rf"^(# Keeps version 1 .*\n)?aurora_lab *=(?! *{AWS_CLI_PLUGIN}\b).*\n?", re.MULTILINE
 )
-"""The entries that earlier releases wrote. They must be removed, because AWS clients reject duplicate keys."""
+"""Our entry with another module. It must be removed, because AWS clients reject duplicate keys."""
 DEFAULT_PROFILE_SECTION = f"""\
 [default]
 # For programs that select this profile explicitly, which makes them ignore the keys in the environment.
@@ -101,7 +101,7 @@ def configure_shell_clients(home: Home, info: RegionInfo, environ: Mapping[str, 
         _write_psql_launcher(home.programs_folder)
         update_terraform_launchers(home.programs_folder, environ)
         old_text = file.read_text(encoding="utf-8") if file.exists() else ""
-        text = LEGACY_PLUGIN_ENTRY.sub("", old_text)
+        text = STALE_PLUGIN_ENTRY.sub("", old_text)
         for header, marker, lines in (
             ("[plugins]", AWS_CLI_PLUGIN, PLUGINS_SECTION),
             ("[default]", "aws_access_key_id", DEFAULT_PROFILE_SECTION),

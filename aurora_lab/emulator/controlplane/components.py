@@ -25,7 +25,6 @@ from aurora_lab.emulator.controlplane.rds_instances.snapshots import RdsSnapshot
 from aurora_lab.emulator.controlplane.security_groups.rules import SecurityGroupComponent
 from aurora_lab.emulator.controlplane.server_logs.actions import ServerLogComponent
 from aurora_lab.emulator.controlplane.state.component import Component
-from aurora_lab.emulator.controlplane.strict_mode import StrictModeNotifier
 
 COMPONENTS: Sequence[type[Component]] = (
     ReplicationLinks,
@@ -46,6 +45,5 @@ COMPONENTS: Sequence[type[Component]] = (
     BranchController,
     EventPublisher,
     AlarmController,
-    StrictModeNotifier,
     HistoryRecorder,
 )

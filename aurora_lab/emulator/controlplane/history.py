@@ -5,9 +5,10 @@ import logging
 import sqlite3
 import threading
 from collections import deque
+from collections.abc import Callable, Iterable, Mapping
 from datetime import UTC, datetime
 from functools import lru_cache
-from typing import Any
+from typing import Any, NamedTuple
 
 from aurora_lab.emulator.controlplane.cloudwatch.alarm_controller import AlarmController
 from aurora_lab.emulator.controlplane.dsql.controller import DsqlComponent
@@ -48,20 +49,55 @@ def _decode_metrics(text: str) -> tuple[Metric, ...]:
     return tuple(Metric(namespace, name, tuple(map(tuple, dimensions))) for dimensions in dimension_sets)
 
 
-CODECS = {
-    "connections": Codec(list, tuple),
-    "metrics": Codec(_encode_metric_sample, _decode_metric_sample),
-    "requests": Codec(str, str),
-    "alarms": Codec(
-        lambda item: {**item, "Timestamp": item["Timestamp"].isoformat()},
-        lambda item: {**item, "Timestamp": datetime.fromisoformat(item["Timestamp"])},
+class Log(NamedTuple):
+    """A kind of log. A keyed one has a list of entries for each key, and any other has only the key ""."""
+
+    codec: Codec
+    read: Callable[[RegionState], Mapping[str, Iterable[Any]]]
+    restore: Callable[[RegionState, str, list[Any]], object]
+
+
+LOGS = {
+    "connections": Log(
+        Codec(list, tuple),
+        lambda region: {"": region.connection_log.entries()} if region.regions.first is region else {},
+        lambda region, _key, entries: region.connection_log.extend(entries),
     ),
-    "sessions": Codec(
-        lambda sample: [sample.at, *map(session_row, sample.sessions)],
-        lambda row: SessionSample(row[0], tuple(session_dimensions(tuple(item)) for item in row[1:])),
+    "metrics": Log(
+        Codec(_encode_metric_sample, _decode_metric_sample),
+        lambda region: {"": region.metrics.all_samples()},
+        lambda region, _key, entries: region.metrics.add(*entries),
     ),
-    "transactions": Codec(dict, dict),
+    "requests": Log(
+        Codec(str, str),
+        lambda region: {"": region.metrics.request_times},
+        lambda region, _key, entries: region.metrics.request_times.extend(entries),
+    ),
+    "alarms": Log(
+        Codec(
+            lambda item: {**item, "Timestamp": item["Timestamp"].isoformat()},
+            lambda item: {**item, "Timestamp": datetime.fromisoformat(item["Timestamp"])},
+        ),
+        lambda region: {"": region.component(AlarmController).history},
+        lambda region, _key, entries: region.component(AlarmController).history.extend(entries),
+    ),
+    "sessions": Log(
+        Codec(
+            lambda sample: [sample.at, *map(session_row, sample.sessions)],
+            lambda row: SessionSample(row[0], tuple(session_dimensions(tuple(item)) for item in row[1:])),
+        ),
+        lambda region: region.component(SessionSampler).samples,
+        lambda region, key, entries: region.component(SessionSampler).samples.update(
+            {key: deque(entries, MAX_SAMPLES_PER_INSTANCE)}
+        ),
+    ),
+    "transactions": Log(
+        Codec(dict, dict),
+        lambda region: region.component(DsqlComponent).outcomes,
+        lambda region, key, entries: region.component(DsqlComponent).outcomes[key].extend(entries),
+    ),
 }
+"""By the name under which they are stored. A renamed log starts empty."""
 
 
 class HistoryRecorder(ReconcilingComponent):
@@ -69,27 +105,15 @@ class HistoryRecorder(ReconcilingComponent):
 
     def __init__(self, region: RegionState) -> None:
         super().__init__(region, "history", SAVE_SECONDS)
-        self.file = HistoryFile(region.home.history, CODECS)
+        self.file = HistoryFile(region.home.history, {kind: item.codec for kind, item in LOGS.items()})
         self._lock = threading.Lock()
         self._is_loaded = False
 
     def load(self) -> None:
         """Call this before anything is recorded."""
-        region = self.region
         for name, entries in self.file.load().items():
-            match name.split(" "):
-                case ["connections"]:
-                    region.connection_log.extend(entries)
-                case ["metrics"]:
-                    region.metrics.add(*entries)
-                case ["requests"]:
-                    region.metrics.request_times.extend(entries)
-                case ["alarms"]:
-                    region.component(AlarmController).history.extend(entries)
-                case ["sessions", key]:
-                    region.component(SessionSampler).samples[key] = deque(entries, MAX_SAMPLES_PER_INSTANCE)
-                case ["transactions", key]:
-                    region.component(DsqlComponent).outcomes[key].extend(entries)
+            kind, _, key = name.partition(" ")
+            LOGS[kind].restore(self.region, key, entries)
         self._is_loaded = True
 
     def reconcile(self) -> float:
@@ -107,14 +131,8 @@ class HistoryRecorder(ReconcilingComponent):
 
     def _copy_logs(self) -> dict[str, list[Any]]:
         """`list` and `dict` copy a collection atomically, while other threads append to it."""
-        region = self.region
-        sessions = dict(region.component(SessionSampler).samples)
-        outcomes = dict(region.component(DsqlComponent).outcomes)
         return {
-            "connections": region.connection_log.entries() if region.regions.first is region else [],
-            "metrics": region.metrics.all_samples(),
-            "requests": list(region.metrics.request_times),
-            "alarms": list(region.component(AlarmController).history),
-            **{f"sessions {key}": list(samples) for key, samples in sessions.items()},
-            **{f"transactions {key}": list(items) for key, items in outcomes.items()},
+            f"{kind} {key}".rstrip(): list(entries)
+            for kind, item in LOGS.items()
+            for key, entries in dict(item.read(self.region)).items()
         }

@@ -29,7 +29,6 @@ from aurora_lab.emulator.controlplane.state.identity import random_id
 from aurora_lab.emulator.controlplane.state.kms_keys import (
     AWS_MANAGED_SECRETS_KEY,
     default_kms_key_arn,
-    find_kms_key,
     resolve_kms_key,
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
@@ -86,12 +85,6 @@ def new_master_user_secret(region: RegionState, key: str | None, kind: str = "cl
 def _resolve_key_arn(region: RegionState, key: str | None) -> str:
     """Return the ARN of `key`, or of the default key. Raises KMSKeyNotAccessibleFault."""
     return resolve_kms_key(region, key) if key else default_kms_key_arn(region, AWS_MANAGED_SECRETS_KEY)
-
-
-def _current_key_arn(region: RegionState, database: Cluster | Instance) -> str:
-    """Return the ARN of the secret's key. For an AWS managed key, older releases stored the ARN of its alias."""
-    stored = database["MasterUserSecret"]["KmsKeyId"]
-    return key.arn if (key := find_kms_key(region, stored)) else stored
 
 
 def secret_status(database: Cluster | Instance) -> str:
@@ -194,7 +187,12 @@ def modify_password_management(
         del database["MasterUserSecret"]
         return
     key = params.get("MasterUserSecretKmsKeyId")
-    if key and is_managed and manage and _resolve_key_arn(region, key) == _current_key_arn(region, database):
+    if (
+        key
+        and is_managed
+        and manage
+        and _resolve_key_arn(region, key) == database["MasterUserSecret"]["KmsKeyId"]
+    ):
         key = None  # CloudFormation sends the key with each change.
     if key and (is_managed or not manage):
         raise invalid_parameter_combination(

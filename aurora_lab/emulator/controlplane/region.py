@@ -44,7 +44,7 @@ from aurora_lab.emulator.controlplane.state.global_databases import global_membe
 from aurora_lab.emulator.controlplane.state.identity import load_identity
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.resource_engine import engine_and_version, record_minor_upgrades
-from aurora_lab.emulator.controlplane.store import DocumentChange, Store
+from aurora_lab.emulator.controlplane.store import SCHEMA_VERSION, DocumentChange, Store
 from aurora_lab.emulator.dataplane.plane import ClusterPlane
 from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 from aurora_lab.emulator.dataplane.template_spares import TemplateSparePool
@@ -54,6 +54,7 @@ from aurora_lab.emulator.endpoints.dns import Record
 from aurora_lab.emulator.endpoints.names import RDS_DOMAIN
 from aurora_lab.emulator.runtime.base import Runtime
 lazy from aurora_lab.emulator.controlplane.global_databases import steps as global_steps
+lazy from aurora_lab.emulator.controlplane.migration.state_file import migrate_state
 lazy from aurora_lab.emulator.controlplane.rds_instances.steps import reconcile_replication_group
 lazy from aurora_lab.emulator.controlplane.replica_clusters.steps import reconcile_replica_cluster
 
@@ -125,6 +126,8 @@ class Region(ManagedRegion):
             else VersionManager(runtime, PostgreSqlTemplate(runtime, templates or home.data / "template"))
         )
         super().__init__(home, engines, store, identity)
+        if store.version < SCHEMA_VERSION:
+            migrate_state(self)
         self.spares = (
             TemplateSparePool(engines.default.template) if templates is None and first is None else None
         )
@@ -242,7 +245,7 @@ class Region(ManagedRegion):
         self._allocated_ports.update(self._server_ports().values())
         reassign_taken_ports(self, self._allocated_ports)
         record_minor_upgrades(self)
-        self.ledger.start_recording(self.clock.scale)
+        self.ledger.record_clock_scale(self.clock.scale)
         saved = self.store.get(REGION, "router")
         if self.regions.first is self:
             self.frontend.start_router((saved["host"], saved["port"]) if saved else None)

@@ -26,12 +26,8 @@ DocumentView = Mapping[str, Any]
 DocumentChange = tuple[str, Any, Any]
 """A document's kind, and its content before and after a change. None means that it didn't or doesn't exist."""
 CommitListener = Callable[[Sequence[DocumentChange]], None]
-SCHEMA_VERSION = 1
-"""The format of a region's state. It has been 1 in every release, including commit 0f9fba8.
-
-A new format needs a migration that names the last commit to write the old format, and a test that opens a home from
-that commit (`tests/releases`).
-"""
+SCHEMA_VERSION = 2
+"""The format of a region's state. To raise it, see docs/contributing/stored-formats.md."""
 SCHEMA = """
 CREATE TABLE IF NOT EXISTS resource (
     kind TEXT NOT NULL, id TEXT NOT NULL, document TEXT NOT NULL, PRIMARY KEY (kind, id)
@@ -98,7 +94,7 @@ class Store:
         """The id of the thread that has a transaction open, or 0."""
         self._after_commit: dict[Callable[[], None], None] = {}
         try:
-            self._db = sqlite3.connect(path, isolation_level=None, check_same_thread=False, timeout=10.0)
+            self._db = sqlite3.connect(path, autocommit=True, check_same_thread=False, timeout=10.0)
             try:
                 self._initialize()
             except BaseException:
@@ -116,17 +112,29 @@ class Store:
         self._db.execute("PRAGMA journal_mode = WAL")
         # Flush each change, because losing a cluster's document in a power cut would orphan its data.
         self._db.execute(f"PRAGMA synchronous = {'FULL' if self._flush else 'OFF'}")
-        version = self._db.execute("PRAGMA user_version").fetchone()[0]
         integrity = self._db.execute("PRAGMA quick_check").fetchone()[0]
         if integrity != "ok":
             raise sqlite3.DatabaseError(integrity)
-        if version > SCHEMA_VERSION:
-            raise StateFileError(
-                f"{self.path} was written by a newer aurora-lab. Update aurora-lab, "
-                "or choose another home with --home."
-            )
-        self._db.executescript(SCHEMA)
-        self._db.execute(f"PRAGMA user_version = {SCHEMA_VERSION}")
+        with self.transaction():
+            self.version: int = self._db.execute("PRAGMA user_version").fetchone()[0] or SCHEMA_VERSION
+            """The file's format when it was opened. Only `Region` migrates it: another process may be using it."""
+            if self.version > SCHEMA_VERSION:
+                raise StateFileError(
+                    f"{self.path} was written by a newer aurora-lab. Update aurora-lab, "
+                    "or choose another home with --home."
+                )
+            self._db.executescript(f"{SCHEMA} PRAGMA user_version = {self.version};")
+
+    def serialize(self) -> bytes:
+        """Return a copy of the file, including the commits that are still in its WAL."""
+        with self._lock:
+            return self._db.serialize()
+
+    def run_script(self, script: str) -> None:
+        """Run SQL statements in a transaction. Hooks and listeners don't see their changes."""
+        with self.transaction():
+            self._db.executescript(script)
+            self._uncommitted_views = {}
 
     @contextmanager
     def transaction(self) -> Iterator[None]:

@@ -33,8 +33,7 @@ def record_boot_id(servers: PostgreSqlServers, *, needs_rebuild: bool = False) -
 def has_rebooted(servers: PostgreSqlServers) -> bool:
     """Return whether the machine has restarted since the instances' folders were written.
 
-    Return False if the boot id is unknown. Earlier releases didn't record it, so their volumes are trusted on first
-    use.
+    Return False if the boot id is unknown.
     """
     recorded = read_json(servers.layout.boot_file).get("boot")
     current = processes.boot_id()

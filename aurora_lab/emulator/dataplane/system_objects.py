@@ -1,4 +1,4 @@
-"""Updates Aurora's built-in roles, functions and views in a volume that an older release created.
+"""Migrates Aurora's built-in roles, functions and views in a volume to those of this release, when its writer starts.
 
 A comment on the administrator's database, which snapshots keep, records their version. If it is current, they are
 left alone. The learner's objects are preserved. A function whose parameters or result have changed can't be replaced,

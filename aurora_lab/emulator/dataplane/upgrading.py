@@ -51,8 +51,6 @@ CANCEL_POLL_SECONDS = 0.5
 """The interval between checks for cancellation."""
 PUBLISHED_LOGS = ("pg_upgrade_internal.log", "pg_upgrade_server.log")
 """The logs that AWS shows."""
-ICU_MARKER_FILE = "made_with_icu"
-"""A marker file for the PostgreSQL build of earlier releases, which uses it to choose between its two servers."""
 _UPGRADE_CONF = """
     shared_buffers = '16MB'
     wal_keep_size = '1GB'
@@ -123,8 +121,6 @@ def _init_target(servers: PostgreSqlServers, runtime: Runtime, temp_dir: Path) -
         options.append("--no-data-checksums")
     runtime.run_tool(layout.folder, "initdb", "-D", str(data), f"--pwfile={password_file}", *options)
     password_file.unlink()
-    if not (old_data / ICU_MARKER_FILE).exists():
-        (data / ICU_MARKER_FILE).unlink(missing_ok=True)
     # Install Aurora's functions in template0. `pg_upgrade` creates each database as a copy of template0, and a
     # learner's views and functions may depend on them.
     runtime.write(data / "postgresql.conf", _UPGRADE_CONF)

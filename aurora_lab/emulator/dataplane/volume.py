@@ -122,21 +122,6 @@ def bootstrap_volume(servers: PostgreSqlServers, writer: str) -> None:
     )
 
 
-def reset_bootstrap_record(servers: PostgreSqlServers, master: MasterUser, database: str | None) -> None:
-    """Make the next start of the first writer bootstrap a volume that was wrongly recorded as bootstrapped.
-
-    Release 0f9fba8 wrote such records for volumes that an earlier release had created and no writer had opened yet.
-    """
-    layout = servers.layout
-    bootstrap = layout.bootstrap_record()
-    entries = [line.split(":")[-2:] for line in layout.passfile.read_text(encoding="utf-8").splitlines()]
-    replication_password = dict(pair for pair in entries if len(pair) == 2).get(REPLICATION_USER)
-    if bootstrap is not None and bootstrap.master is None and replication_password:
-        layout.set_bootstrap_record(
-            replace(bootstrap, master=master, database=database, replication_password=replication_password)
-        )
-
-
 def has_volume(servers: PostgreSqlServers) -> bool:
     """Return whether the volume exists.
 

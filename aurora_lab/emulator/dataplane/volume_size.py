@@ -5,7 +5,7 @@ or new, which copy-on-write storage would have had to copy. PostgreSQL also chan
 committed rows (hint bits). Those count too, unless VACUUM (FREEZE) ran before.
 
 A page of a table or an index begins with the LSN of its last change, so those pages aren't read for the
-fingerprint. Other pages are compared by digest, as are all pages of clones that an earlier release created.
+fingerprint. Other pages are compared by digest.
 
 The space on this machine's disk is a different matter. If the file system can share blocks between files (reflinks:
 Btrfs, XFS), a new clone is as cheap as on Aurora. Elsewhere its files are copied in full, because PostgreSQL

@@ -279,7 +279,7 @@ class BackupArchive:
             self._write_manifest(replace(manifest, bases=manifest.bases[:-1], shrink_reason=shrink_reason))
 
     def drop_bases_before_gap(self) -> None:
-        """Drop the base backups that precede a gap in the WAL. Earlier releases could leave such gaps."""
+        """Drop the base backups that precede a gap in the WAL."""
         if len(self.manifest().bases) < 2 or self.has_pending_restore():
             return
         with self.lock:

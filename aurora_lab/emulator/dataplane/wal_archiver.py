@@ -15,8 +15,7 @@ between copies, no volume counts as large.
 
 A base backup must not contain WAL that only a few storage nodes have. The next writer may lack that WAL, and
 then the base backup could not reach the new timeline. So a base backup ends at a segment that four storage
-nodes have completed. A base backup from an earlier release may go further, and is dropped if a later timeline forks
-before its end.
+nodes have completed. A base backup that goes further is dropped if a later timeline forks before its end.
 
 An instance's disk is read in two cases. The WAL that the first writer wrote before the storage nodes attached
 is copied from its folder, once. And WAL may be missing, because all storage nodes were lost or one statement wrote WAL

@@ -101,8 +101,6 @@ def _read_state_and_start_time(pid: int) -> tuple[bool, str]:
 
 def parse_data_directory(command: list[str]) -> str | None:
     """Return the `-D` argument of a server's main process, or None for any other command line."""
-    if command[:1] == ["/bin/sh"]:  # in earlier releases, `postgres` is a wrapper script
-        command = command[1:]
     if not command or command[0].rpartition("/")[2] != "postgres" or "-D" not in command[1:]:
         return None
     index = command.index("-D", 1) + 1
@@ -371,7 +369,7 @@ def kill_server(main: psutil.Process, data: Path) -> None:
     targets = freeze(main)
     target_pids = {process.pid for process in targets}
     targets += [process for process in _find_processes_in(data) if process.pid not in target_pids]
-    creator = sysv_ipc.record_server(main.pid, data)  # pg_upgrade or an earlier release may have started it
+    creator = sysv_ipc.record_server(main.pid, data)  # pg_upgrade may have started it
     # Kill the main process last, so that the server can still be found if this process dies midway.
     send_signal(reversed(targets), signal.SIGKILL)
     deadline = time.monotonic() + _SIGNAL_WAIT_SECONDS

@@ -126,7 +126,7 @@ def test_configure_shell_clients_preserves_aws_config_and_is_idempotent(tmp_path
 
 
 @pytest.mark.parametrize("module", ["aurora_lab.region.aws_cli", "aurora_lab.region.outside.aws_cli"])
-def test_configure_shell_clients_replaces_plugin_entry_of_earlier_release(
+def test_configure_shell_clients_replaces_plugin_entry_with_another_module(
     tmp_path: Path, module: str
 ) -> None:
     home = Home(tmp_path)

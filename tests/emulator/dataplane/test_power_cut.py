@@ -197,7 +197,7 @@ def test_base_backup_with_unacknowledged_wal_is_never_used_for_recovery(
     cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch, release: str
 ) -> None:
     if release == "earlier":
-        # In older releases, a base backup included WAL that wasn't durable yet.
+        # A base backup that includes WAL that wasn't durable yet.
         monkeypatch.setattr(
             WalArchiver, "_last_durable_segment", lambda _self, copies: complete_segments(copies)[-1].name
         )

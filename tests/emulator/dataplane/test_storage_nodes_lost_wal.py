@@ -48,7 +48,6 @@ def assert_healthy(cluster: DataPlaneCluster) -> None:
 def test_nodes_are_rebuilt_when_wal_they_need_is_gone(
     cluster: DataPlaneCluster, embedded_cluster_factory: ClusterFactory, export_folder: Path
 ) -> None:
-    """Older releases left clusters in this state after a failed upgrade."""
     cluster.start()
     wait_for_storage_nodes(cluster, cluster.one)
     write_while_nodes_are_stopped(cluster)

@@ -56,20 +56,19 @@ def servers(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
 def new_runtime(version: str = "18.6") -> FakeRuntime:
     def initdb(_flag: str, data: str, password_file: str, *_: str) -> None:
         assert Path(password_file.removeprefix("--pwfile=")).read_text() == f"{PASSWORD}\n"
-        write_files(Path(data), {"made_with_icu": ""})
+        Path(data).mkdir(exist_ok=True)
 
     runtime = FakeRuntime(version)
     runtime.tools = {"initdb": initdb, "pg_upgrade": lambda *_: ""}
     return runtime
 
 
-@pytest.mark.parametrize(("version", "has_icu"), [("17.10", True), ("18.6", False)])
-def test_target_matches_the_old_volumes_checksums_and_icu(servers: Any, version: str, has_icu: bool) -> None:
-    write_files(servers.layout.data_dir("one"), {"made_with_icu": ""} if has_icu else {})
+@pytest.mark.parametrize("version", ["17.10", "18.6"])
+def test_target_matches_the_old_volumes_checksums(servers: Any, version: str) -> None:
     runtime = new_runtime(version)
     data = upgrading.create_target_data_dir(servers, runtime)
     assert ("--no-data-checksums" in runtime.tool_calls[0].arguments) is (version == "18.6")
-    assert list_names(data) == ["made_with_icu"] * has_icu + ["pg_hba.conf", "postgresql.conf"]
+    assert list_names(data) == ["pg_hba.conf", "postgresql.conf"]
     assert (list_names(data.parent), runtime.started[0].is_running()) == (["data"], False)
 
 

@@ -1,6 +1,5 @@
 """Opening a volume after an interrupted promotion or a lost password, on scripted servers."""
 
-from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -50,17 +49,6 @@ def test_writer_cancels_a_promotion_only_while_the_successor_is_a_standby(server
     with pytest.raises(NotTheWriterError, match="three has been promoted"):
         volume.attach_volume(servers, "one")
     assert servers.find("three") is not None
-
-
-def test_wrongly_finished_bootstrap_is_recorded_again_with_the_passfiles_password(servers: Any) -> None:
-    layout = servers.layout
-    layout.set_bootstrap_record(finished := BootstrapRecord(Path("template"), segment(1)))
-    layout.passfile.write_text("\n*:*:*:rdsadmin:first\n*:*:*:rdsrepladmin:second\n")
-    for master in (MASTER, MasterUser("later", "ignored")):
-        volume.reset_bootstrap_record(servers, master, "shop")
-    assert layout.bootstrap_record() == replace(
-        finished, master=MASTER, database="shop", replication_password="second"
-    )
 
 
 def test_bootstrap_that_has_already_set_the_password_is_not_repeated(

@@ -22,16 +22,16 @@ def test_clone_counts_only_pages_changed_since_fork_lsn(tmp_path: Path) -> None:
     os.utime(table, (0, 0))
     fingerprint = fingerprint_volume(tmp_path, 30)
     digests = (hashlib.blake2b(pages(each), digest_size=8).hexdigest() for each in (10, 20, 30))
-    legacy_fingerprint = {**fingerprint, "base/5/16400": "".join(digests)}
+    digest_fingerprint = {**fingerprint, "base/5/16400": "".join(digests)}
     assert (
         PageCounter(fingerprint).unshared_bytes(tmp_path)
-        == PageCounter(legacy_fingerprint).unshared_bytes(tmp_path)
+        == PageCounter(digest_fingerprint).unshared_bytes(tmp_path)
         == 0
     )
     table.write_bytes(pages(10, 31, 30, 0))
     free_space.write_bytes(pages(0) + bytes(PAGE_BYTES))
     assert (
         PageCounter(fingerprint).unshared_bytes(tmp_path)
-        == PageCounter(legacy_fingerprint).unshared_bytes(tmp_path)
+        == PageCounter(digest_fingerprint).unshared_bytes(tmp_path)
         == 3 * PAGE_BYTES
     )

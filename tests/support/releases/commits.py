@@ -15,6 +15,7 @@ import pytest
 from aurora_lab.emulator.client import client
 from support.live.region import LocalRegion, make_short_temp_folder
 from support.releases.release_homes import ensure_home_archive
+from support.releases.version_1 import kill_migration_at_each_step
 
 RELEASES = {
     "0f9fba8": (),
@@ -55,7 +56,7 @@ def releases_with(*features: str) -> list[object]:
 
 @contextmanager
 def open_release_home(release: str) -> Iterator[LocalRegion]:
-    """Start the current region on the home that `release` has left."""
+    """Start the current region on the home that `release` has left, after its migration was killed at each step."""
     archive_path = ensure_home_archive(release, RELEASES[release])
     folder = make_short_temp_folder()
     region = LocalRegion(folder / "home")
@@ -72,6 +73,7 @@ def open_release_home(release: str) -> Iterator[LocalRegion]:
             for port in set(re.findall(rb'"port": ([23]\d{4})', region.home.state.read_bytes())):
                 with suppress(OSError):
                     listeners.enter_context(socket.create_server(("127.0.0.1", int(port)), reuse_port=True))
+            kill_migration_at_each_step(region.home.folder)
             region.start()
             yield region
     finally:

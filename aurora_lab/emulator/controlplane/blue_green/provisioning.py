@@ -243,7 +243,7 @@ def _add_green_instances(
                 Engine=blue_instance["Engine"],
                 DBClusterIdentifier=green["DBClusterIdentifier"],
                 PromotionTier=blue_instance["PromotionTier"],
-                # Older releases also placed instances in zones without a subnet.
+                # A new instance needs a subnet in its zone.
                 AvailabilityZone=zone if zone in usable_zones(region, subnet_group_name(green)) else None,
                 DBParameterGroupName=_green_parameter_group(deployment, green, blue_instance),
             )

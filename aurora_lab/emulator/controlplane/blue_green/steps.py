@@ -125,11 +125,9 @@ class DeploymentSteps:
         replication = build_logical_replication(self.region, deployment, blue, green)
         with suppress(ClusterError):  # If a writer is failing over, the next pass checks again.
             replication.repoint_subscriptions()
-            if "marks" not in private:  # Earlier releases stored fewer fingerprints.
-                update_deployment_private_fields(
-                    self.region, deployment, marks=replication.unreplicated_fingerprints()
-                )
             fingerprints = replication.unreplicated_fingerprints()
+            if "marks" not in private:  # Without a baseline, changes count from now on.
+                update_deployment_private_fields(self.region, deployment, marks=fingerprints)
             if reason := find_unreplicated_change(fingerprints, private["marks"]):
                 advice = "Delete the deployment with its green cluster, and create it again."
                 self._set_status(

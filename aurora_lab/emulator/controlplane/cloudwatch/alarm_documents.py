@@ -1,7 +1,7 @@
-"""The documents of alarms. Their fields have the names that earlier releases took from moto."""
+"""The documents of alarms. Their fields have the names of moto's attributes."""
 
 from collections.abc import Mapping
-from datetime import UTC, datetime
+from datetime import datetime
 from typing import Final
 
 from aurora_lab.emulator.controlplane.autoscaling.alarms import list_scaling_alarms
@@ -55,11 +55,6 @@ def missing_data_treatment(alarm: Document) -> str:
     return alarm.get("treat_missing_data") or "missing"
 
 
-def parse_time(text: str) -> datetime:
-    """Parse a stored time. Earlier releases left out its offset, which is always UTC's."""
-    return datetime.fromisoformat(text).replace(tzinfo=UTC)
-
-
 def format_time(when: datetime) -> str:
     """Format a time as CloudWatch does inside messages."""
     return f"{when.replace(tzinfo=None).isoformat(timespec='milliseconds')}+0000"
@@ -67,11 +62,13 @@ def format_time(when: datetime) -> str:
 
 def format_alarm(alarm: Document) -> Document:
     """Return the API's `MetricAlarm`."""
-    changed_at = parse_time(alarm["state_updated_timestamp"])
+    changed_at = datetime.fromisoformat(alarm["state_updated_timestamp"])
     return {
         **{name: alarm.get(field) for name, field in CONFIGURATION_FIELDS.items()},
         "AlarmArn": alarm["alarm_arn"],
-        "AlarmConfigurationUpdatedTimestamp": parse_time(alarm["configuration_updated_timestamp"]),
+        "AlarmConfigurationUpdatedTimestamp": datetime.fromisoformat(
+            alarm["configuration_updated_timestamp"]
+        ),
         "StateValue": alarm["state_value"],
         "StateReason": alarm["state_reason"],
         "StateReasonData": alarm.get("state_reason_data"),

@@ -16,7 +16,6 @@ from aurora_lab.emulator.controlplane.cloudwatch.alarm_documents import (
     alarm_metric,
     format_time,
     missing_data_treatment,
-    parse_time,
 )
 from aurora_lab.emulator.controlplane.cloudwatch.statistics import MINUTE, STATISTICS, aggregate_periods
 from aurora_lab.emulator.controlplane.state.metrics import NAMESPACE, MetricSample
@@ -52,14 +51,14 @@ class StateChange(NamedTuple):
 
 def find_state_change(region: RegionState, alarm: Document, started_at: datetime) -> StateChange | None:
     """Evaluate an alarm now. `started_at` is the region's start."""
-    if alarm["statistic"] not in STATISTICS:  # Earlier releases accepted any name.
+    if alarm["statistic"] not in STATISTICS:
         return None
     now = datetime.now(UTC)
     minute = lab_minute_duration(region.clock) if alarm["namespace"] == NAMESPACE else MINUTE
     samples = region.metrics.samples(alarm_metric(alarm), alarm.get("unit"))
     datapoints = alarm_datapoints(alarm, samples, minute, now)
     range_start = now - minute * alarm["period"] / 60 * len(datapoints)
-    configured_at = parse_time(alarm["configuration_updated_timestamp"])
+    configured_at = datetime.fromisoformat(alarm["configuration_updated_timestamp"])
     if not any(datapoints) and max(configured_at, range_start) < started_at:
         return None  # No samples were taken while the region was stopped.
     state = compute_state(alarm, datapoints)

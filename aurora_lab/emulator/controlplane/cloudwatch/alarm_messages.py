@@ -15,7 +15,6 @@ from aurora_lab.emulator.controlplane.cloudwatch.alarm_documents import (
     alarm_metric,
     format_time,
     missing_data_treatment,
-    parse_time,
 )
 from aurora_lab.emulator.controlplane.notifications.messages import SnsMessage
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
@@ -201,7 +200,7 @@ def _without_none(fields: Document) -> Document:
 
 
 def _reformat_time(stored: str) -> str:
-    return format_time(parse_time(stored))
+    return format_time(datetime.fromisoformat(stored))
 
 
 @cache

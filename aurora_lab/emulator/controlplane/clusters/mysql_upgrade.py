@@ -9,7 +9,7 @@ from aurora_lab.emulator.dataplane.mysql import major_upgrade
 from aurora_lab.emulator.dataplane.mysql.plane import MySqlPlane
 from aurora_lab.emulator.dataplane.upgrade_checks import find_disk_space_problems
 from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime
-from aurora_lab.emulator.runtime.mysql.versions import LEGACY_VERSION
+from aurora_lab.emulator.runtime.mysql.versions import STRICT_VERSION
 
 
 class MySqlUpgrade(EngineUpgrade):
@@ -37,11 +37,11 @@ class MySqlUpgrade(EngineUpgrade):
         cluster = self.controller.current_target()
         if (
             cluster
-            and cluster["EngineVersion"] == LEGACY_VERSION
+            and cluster["EngineVersion"] == STRICT_VERSION
             and not overrides_sql_mode(self.controller.region, cluster)
         ):
             self.controller.emit_event(
-                f"Unlike {LEGACY_VERSION}, the new version doesn't use strict SQL mode: {STRICT_MODE_ADVICE}"
+                f"Unlike {STRICT_VERSION}, the new version doesn't use strict SQL mode: {STRICT_MODE_ADVICE}"
             )
 
     def prepare_data_directory(self) -> Path:

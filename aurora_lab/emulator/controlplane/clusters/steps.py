@@ -42,10 +42,6 @@ from aurora_lab.emulator.controlplane.state.auto_pause import is_paused, pause_s
 from aurora_lab.emulator.controlplane.state.databases import is_reader
 from aurora_lab.emulator.controlplane.state.outages import is_in_failed_zone
 from aurora_lab.emulator.controlplane.state.statuses import FAILED_STATUSES, KEY_INACCESSIBLE_STATUSES
-from aurora_lab.emulator.dataplane.connections import WRONG_PASSWORD_ERROR
-from aurora_lab.emulator.dataplane.postgresql_plane import as_postgresql_plane
-from aurora_lab.emulator.dataplane.types import MasterUser, NotReachableError
-from aurora_lab.emulator.dataplane.volume import reset_bootstrap_record
 lazy from aurora_lab.emulator.controlplane.clusters.upgrade_steps import run_upgrade_step
 
 PASSWORD_RETRY_LIMIT_SECONDS = 60.0
@@ -313,15 +309,7 @@ def _create_instance(controller: ClusterController, cluster: Cluster, instance: 
 
 
 def _start_new_instance(controller: ClusterController, cluster: Cluster, instance: Instance) -> bool:
-    try:
-        start_aurora_instance(controller, cluster, instance, "RDS-EVENT-0005", "RDS-EVENT-0385")
-    except NotReachableError as error:
-        if WRONG_PASSWORD_ERROR in str(error) and not is_reader(cluster, instance):
-            master = MasterUser(cluster["MasterUsername"], cluster["_lab"]["master_password"])
-            reset_bootstrap_record(
-                as_postgresql_plane(controller.plane).servers, master, cluster.get("DatabaseName")
-            )
-        raise
+    start_aurora_instance(controller, cluster, instance, "RDS-EVENT-0005", "RDS-EVENT-0385")
     if not is_reader(cluster, instance) and _has_master_change(cluster):
         _apply_master_password(controller, cluster)
     return True

@@ -73,7 +73,7 @@ CREATE OR REPLACE FUNCTION sys.lab_unmeasured(relations oid[]) RETURNS SETOF oid
         SELECT FROM pg_catalog.pg_trigger WHERE tgrelid = c.oid AND tgname = 'lab_insert')
 $$;
 
--- Checks the columns that this transaction has defined. Those that an earlier release accepted can stay.
+-- Checks the columns that this transaction has defined.
 CREATE OR REPLACE FUNCTION sys.lab_check_columns(relations oid[]) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     item record;
@@ -159,7 +159,7 @@ CREATE EVENT TRIGGER lab_definitions ON ddl_command_end
     WHEN TAG IN ('CREATE SCHEMA', 'CREATE TABLE', 'ALTER TABLE', 'CREATE INDEX')
     EXECUTE FUNCTION sys.lab_check_definition();
 
--- Tables of a cluster that an earlier release has made.
+-- Tables that exist already.
 SELECT sys.lab_measure_writes(relation) FROM sys.lab_unmeasured(ARRAY(
     SELECT oid FROM pg_catalog.pg_class
     WHERE relkind = 'r' AND relpersistence = 'p' AND oid >= 16384 AND relnamespace <> 'sys'::regnamespace)) AS relation;

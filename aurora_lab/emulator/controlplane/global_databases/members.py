@@ -95,7 +95,7 @@ def prepare_global_join(
             "For encrypted cross-region replica, kmsKeyId should be explicitly specified"
         )
     member_region, primary = clusters[0]
-    if "MasterUserSecret" in primary:  # Earlier releases allowed it.
+    if "MasterUserSecret" in primary:
         raise global_database_error()
     writer = find_writer(member_region.store, primary)
     if is_region_down(member_region) or primary["Status"] != "available" or writer is None:

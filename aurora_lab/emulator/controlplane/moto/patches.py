@@ -83,7 +83,6 @@ def patch_vpcs(backend: Any) -> None:
         return subnet
 
     def delete_vpc_with_default_acl(vpc_id: str) -> Any:
-        _drop_associations_of_deleted_subnets(backend)  # Earlier releases stored them.
         vpc = delete_vpc(vpc_id)
         for acl in list(backend.network_acls.values()):
             if acl.vpc_id == vpc_id and acl.default:

@@ -78,13 +78,13 @@ def _copy_object(
     if source.multipart:
         copy = backend.get_object(bucket, name)
         algorithm = source.checksum_algorithm
-        forget_parts(copy)
+        _forget_parts(copy)
         if algorithm in COMPUTABLE_CHECKSUMS:
             copy.checksum_algorithm = algorithm
             copy.checksum_value = utils.compute_checksum(copy.value, algorithm).decode()
 
 
-def forget_parts(copy: Any) -> None:
+def _forget_parts(copy: Any) -> None:
     """Remove what a copy has taken over from the upload of its source."""
     copy.multipart = copy.checksum_algorithm = copy.checksum_value = None
     for header in UPLOAD_HEADERS:

@@ -124,8 +124,6 @@ class SubscriptionActions(Actions):
             changed["SourceType"] = SourceType or None
         with self._editing(SubscriptionName) as subscription:
             subscription.update(changed)
-            # Check this only if the request changes one of the two fields. A subscription that an earlier release
-            # stored may have categories but no source type, and its other fields must remain modifiable.
             if changed.keys() & {"SourceType", "EventCategoriesList"}:
                 _require_source_type(subscription)
             self._validate_subscription(subscription)

@@ -22,7 +22,6 @@ from aurora_lab.emulator.controlplane.proxies.documents import (
     describe_proxy_endpoints,
     find_proxy_targets,
     get_proxy,
-    merge_duplicate_proxies,
     proxy_resource_id,
     put_proxy,
 )
@@ -92,7 +91,6 @@ class ProxyController(ReconcilingComponent):
     """The component for a Region's proxies. Each proxy has a connection pool, and all share one listener."""
 
     def __init__(self, region: RegionState) -> None:
-        merge_duplicate_proxies(region)
         self._target_cache: dict[str, CachedTarget] = {}
         self._target_tracker = ProxyTargetTracker(region)
         super().__init__(region, "rds proxies", POLL_SECONDS)

@@ -62,23 +62,6 @@ def put_proxy(region: RegionState, proxy: Proxy) -> None:
     region.store.put(PROXY, proxy_resource_id(proxy), proxy)
 
 
-def merge_duplicate_proxies(region: RegionState) -> None:
-    """Merge each proxy with its duplicate, if it has one.
-
-    In release e6aeac2, a blue/green switchover stored a second copy of the proxy, keyed by name instead of resource
-    id. Only that copy has the new target.
-    """
-    store = region.store
-    with store.transaction():
-        for name in {proxy["DBProxyName"] for proxy in store.all(PROXY)}:
-            if (copy := store.get(PROXY, name)) is None:
-                continue
-            store.delete(PROXY, name)
-            if (proxy := store.get(PROXY, proxy_resource_id(copy))) is not None:
-                proxy["_lab"]["target"] = copy["_lab"]["target"]
-                put_proxy(region, proxy)
-
-
 def put_proxy_endpoint(region: RegionState, endpoint: DBProxyEndpoint) -> None:
     region.store.put(PROXY_ENDPOINT, endpoint["DBProxyEndpointArn"].rpartition(":")[2], endpoint)
 

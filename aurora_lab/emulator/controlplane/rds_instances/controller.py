@@ -142,7 +142,7 @@ class RdsInstanceController(Controller[ReplicationGroup]):
         instance = self.primary_instance()
         wal_sample = self.plane.last_wal_sample()
         if instance is not None and instance["DBInstanceStatus"] == "stopped":
-            self.archive_final_wal(instance)  # Earlier releases didn't archive the final WAL on stop.
+            self.archive_final_wal(instance)  # That may have failed at the stop.
         if instance is None or instance["DBInstanceStatus"] != "available" or instance["_lab"]["failover"]:
             return
         primary, *standbys = instance_server_ports(instance)

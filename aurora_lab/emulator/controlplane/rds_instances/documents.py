@@ -153,31 +153,22 @@ def format_rds_instance(region: RegionState, instance: Instance) -> Document:
 
 
 def add_derived_instance_fields(region: RegionState, response: Any) -> Document:
-    """Add the derived status, the restorable time and the subnet group to an instance's API response.
-
-    Also fill in defaults for fields that older releases did not store.
-    """
+    """Add the derived status, the restorable time and the subnet group to an instance's API response."""
     if response["DBInstanceStatus"] == "available" and is_backing_up(region, response):
         response["DBInstanceStatus"] = "backing-up"
     elif response["DBInstanceStatus"] == "available" and is_optimizing_storage(region, response):
         response["DBInstanceStatus"] = "storage-optimization"
-    subnet_group_name = (response.get("DBSubnetGroup") or {}).get("DBSubnetGroupName", DEFAULT_SUBNET_GROUP)
     window = instance_restore_window(region, response) if response["DBInstanceStatus"] != "creating" else None
     if window is not None:
         response["LatestRestorableTime"] = iso_timestamp(datetime.fromtimestamp(window[1], UTC))
-    defaults = {
-        "OptionGroupMemberships": [
-            option_group_membership(default_option_group_name(response["EngineVersion"]))
-        ],
-        "DatabaseInsightsMode": "standard",
+    return {
         "CustomerOwnedIpEnabled": False,
         "DedicatedLogVolume": False,
         "IsStorageConfigUpgradeAvailable": False,
-    }
-    return {
-        **defaults,
         **response,
-        "DBSubnetGroup": public_fields(get_subnet_group(region, subnet_group_name)),
+        "DBSubnetGroup": public_fields(
+            get_subnet_group(region, response["DBSubnetGroup"]["DBSubnetGroupName"])
+        ),
     }
 
 

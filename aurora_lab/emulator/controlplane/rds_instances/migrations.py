@@ -65,7 +65,7 @@ class MigrationActions(Actions):
 def _as_cluster_snapshot(snapshot: InstanceSnapshot) -> ClusterSnapshot:
     """Convert the fields of a DB snapshot that a cluster restore needs."""
     converted: ClusterSnapshot = {
-        "BackupRetentionPeriod": snapshot["_lab"].get("retention") or 1,
+        "BackupRetentionPeriod": snapshot["_lab"]["retention"] or 1,
         "Engine": AURORA_POSTGRESQL,
         "EngineVersion": snapshot["EngineVersion"],
         "MasterUsername": snapshot["MasterUsername"],

@@ -30,9 +30,7 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     is_rds_instance,
     replica_source,
 )
-from aurora_lab.emulator.controlplane.schema.shapes import Tag
 from aurora_lab.emulator.controlplane.simple_resources.option_groups import resolve_option_group_name
-from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags
 from aurora_lab.emulator.controlplane.state.clock import parse_request_time
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.kms_keys import require_accessible_key, resolve_kms_key_param
@@ -176,7 +174,7 @@ def _merge_snapshot_params(
     return {
         "DBInstanceClass": private["instance_class"],
         "Port": snapshot["Port"],
-        "BackupRetentionPeriod": private.get("retention"),
+        "BackupRetentionPeriod": private["retention"],
         **params,
         "OptionGroupName": resolve_option_group_name(region, params.get("OptionGroupName")),
         "MasterUsername": snapshot["MasterUsername"],
@@ -185,15 +183,5 @@ def _merge_snapshot_params(
         "EngineVersion": copied_version(region, ENGINES[RDS_POSTGRES], snapshot["EngineVersion"]),
         "StorageEncrypted": snapshot["Encrypted"],
         "KmsKeyId": params.get("KmsKeyId") or snapshot.get("KmsKeyId"),
-        "Tags": params.get("Tags") or _tags_at_snapshot_time(region, snapshot),
+        "Tags": params.get("Tags") or list(private["tags"]),  # RUG `USER_Tagging.CopyTags`
     }
-
-
-def _tags_at_snapshot_time(region: RegionState, snapshot: InstanceSnapshot) -> list[Tag]:
-    """Return the tags that the instance had when the snapshot was taken (RUG `USER_Tagging.CopyTags`)."""
-    if (stored := snapshot["_lab"].get("tags")) is not None:
-        return list(stored)
-    # Older releases did not store tags in the snapshot, so use the instance's current tags.
-    instance = region.store.get(INSTANCE, snapshot["DBInstanceIdentifier"])
-    is_same_instance = instance is not None and instance["DbiResourceId"] == snapshot["DbiResourceId"]
-    return list_tags(region, instance["DBInstanceArn"]) if instance is not None and is_same_instance else []

@@ -28,7 +28,6 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     replica_source,
 )
 from aurora_lab.emulator.controlplane.schema.shapes import Tag
-from aurora_lab.emulator.controlplane.simple_resources.option_groups import default_option_group_name
 from aurora_lab.emulator.controlplane.simple_resources.subnets import resource_vpc_id
 from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags, store_initial_tags
 from aurora_lab.emulator.controlplane.snapshot_controller import BaseSnapshotController
@@ -79,14 +78,11 @@ def build_db_snapshot(
 ) -> InstanceSnapshot:
     """Return the document of a new snapshot in status `creating`. An automated snapshot has no folder."""
     now = region.now()
-    option_groups = instance.get("OptionGroupMemberships") or [
-        {"OptionGroupName": default_option_group_name(instance["EngineVersion"])}
-    ]
     snapshot: InstanceSnapshot = {
         "DBSnapshotIdentifier": identifier,
         "DBSnapshotArn": region.arn("snapshot", identifier),
         "Encrypted": instance["StorageEncrypted"],
-        "OptionGroupName": option_groups[0]["OptionGroupName"],
+        "OptionGroupName": instance["OptionGroupMemberships"][0]["OptionGroupName"],
         "OriginalSnapshotCreateTime": now,
         "PercentProgress": 0,
         "Port": instance["Endpoint"]["Port"],

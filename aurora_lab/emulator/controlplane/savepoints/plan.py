@@ -61,7 +61,7 @@ def plan_rollback(lesson: str, now: State, saved: State, needed: Sequence[Resour
         user, item = use
         kept.append(describe(Verb.USED_BY, item, user))
         del roots[item.id]
-    # Savepoints from release 06f3f631 also include any of the user's databases that a cell mentions by name.
+    # A resource may have got another owner since the savepoint.
     foreign = [
         describe(Verb.NAME_TAKEN, item)
         for item in saved.resources

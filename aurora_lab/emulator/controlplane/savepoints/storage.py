@@ -87,11 +87,11 @@ class LessonStorage:
         return sorted(path.stem for path in self.folder.glob("*.json") if SAVEPOINT_ID.fullmatch(path.stem))
 
     def read(self, identifier: str) -> Savepoint | None:
-        with suppress(OSError, ValueError, TypeError, KeyError):  # An earlier release wrote other fields.
+        with suppress(OSError, ValueError, TypeError, KeyError):
             stored = json.loads((self.folder / f"{identifier}.json").read_bytes())
             summary = {key: Digest(*digest) for key, digest in stored["summary"].items()}
             end = stored["end"] and Mark(**stored["end"])
-            resources = [Resource(*item) for item in stored.get("resources", ())]
+            resources = [Resource(*item) for item in stored["resources"]]
             parsed = {
                 "summary": summary,
                 "start": Mark(**stored["start"]),

@@ -150,9 +150,7 @@ def _read_revision(first_region: RegionState, resource_id: str) -> str:
     region_name, _, local_id = resource_id.partition(" ")
     if (region := first_region.regions.get(region_name)) is None:
         return ""
-    author = find_author(region.store, local_id)
-    # Records from release 7dd55e15 have no revision.
-    return author.get("revision", "0" if author["changes"] else "")
+    return find_author(region.store, local_id).get("revision", "")
 
 
 def _read_status(item: Resource) -> str:

@@ -3,7 +3,7 @@
 A document has AWS's fields, plus the emulator's private fields under `_lab`.
 """
 
-from typing import Any, Final, TypedDict, TypeIs
+from typing import Any, Final, Required, TypedDict, TypeIs
 
 from aurora_lab.emulator.controlplane.schema.shapes import (
     DBCluster,
@@ -422,11 +422,12 @@ class InstanceSnapshotPrivate(SnapshotPrivate, total=False):
     plane: str
     """The id of its instance's replication group."""
     instance_class: str
-    retention: int
+    retention: Required[int]
     """The instance's BackupRetentionPeriod."""
     copy_of: str
     """The name of the source snapshot, while a copy is in progress."""
-    tags: list[Tag]
+    tags: Required[list[Tag]]
+    """The instance's tags when the snapshot was taken."""
 
 
 class InstanceSnapshot(DBSnapshot):

@@ -1,8 +1,7 @@
 """Evaluates the inbound rules of security groups, and blocks endpoints that no rule allows access to.
 
 AWS drops the packets of clients that no rule allows (UG `Overview.RDSSecurityGroups`). A database whose groups
-are all unknown allows every client: it has the default group before EC2 is loaded, or ids that an earlier release
-accepted.
+are all unknown allows every client, as it does with the default group before EC2 is loaded.
 
 Users' programs have no network of their own. They count as being in the default VPC, and also in the VPC of whichever
 database they connect to (`user_programs_source`).
@@ -34,8 +33,6 @@ PROXY_HOST_MARKER = ".proxy-"
 # The positions of the addresses that users' programs and proxies have within a subnet.
 CLIENT_HOST_NUMBER = 10
 PROXY_HOST_NUMBER = 20
-
-PROTOCOL_NAMES = {"all": "-1", "1": "icmp", "6": "tcp", "17": "udp"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,8 +81,7 @@ def proxy_traffic_source(region: RegionState, proxy: Proxy) -> TrafficSource:
     addresses = [
         _host_address(blocks[item], PROXY_HOST_NUMBER) for item in proxy["VpcSubnetIds"] if item in blocks
     ]
-    # Older releases let a proxy have no group.
-    groups = proxy["VpcSecurityGroupIds"] or [DEFAULT_SECURITY_GROUP]
+    groups = proxy["VpcSecurityGroupIds"]
     return TrafficSource(
         f"proxy {proxy['DBProxyName']}", "172.31.0.20", groups, f"--source-group {groups[0]}", addresses
     )
@@ -145,20 +141,13 @@ def find_blocked_instances(region: RegionState) -> dict[str, str]:
     return {name: reason for name, reason in reasons.items() if reason}
 
 
-def normalize_protocol(protocol: object) -> str:
-    """Return a protocol as EC2 reports it. A request may give its number, or its name in any case."""
-    name = str(protocol).lower()
-    return PROTOCOL_NAMES.get(name, name)
-
-
 def _host_address(cidr_block: str, host_number: int) -> str:
     network = ipaddress.ip_network(cidr_block, strict=False)
     return str(network[min(host_number, network.num_addresses - 1)])
 
 
 def _covers_port(rule: Mapping[str, Any], port: int) -> bool:
-    # Older releases stored a modified rule as it was sent.
-    protocol = normalize_protocol(rule["ip_protocol"])
+    protocol = rule["ip_protocol"]
     return bool(protocol == "-1" or (protocol == "tcp" and rule["from_port"] <= port <= rule["to_port"]))
 
 
@@ -181,7 +170,7 @@ def _describe_near_misses(rules: Sequence[Mapping[str, Any]], port: int, source:
     other_ports = dict.fromkeys(
         "-".join(dict.fromkeys(str(rule[end]) for end in ("from_port", "to_port")))
         for rule in rules
-        if normalize_protocol(rule["ip_protocol"]) == "tcp" and _covers_source(rule, source)
+        if rule["ip_protocol"] == "tcp" and _covers_source(rule, source)
     )
     return f"They are allowed only on port {', '.join(other_ports)}. " if other_ports else ""
 

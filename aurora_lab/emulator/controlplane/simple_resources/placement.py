@@ -70,7 +70,7 @@ def resolve_security_groups(
 ) -> list[str]:
     """Return the requested groups, or else the default group of the subnets' VPC.
 
-    Groups in `attached` aren't checked again: older releases accepted any, and Terraform repeats them with each change.
+    Groups in `attached` aren't checked again, because Terraform repeats them with each change.
     Raise InvalidParameterValue for a group that doesn't exist, and InvalidParameterCombination for a group of
     another VPC.
     """

@@ -136,7 +136,7 @@ class SubnetGroupActions(Actions):
 
 
 def subnet_group_name(document: Cluster | Instance) -> str:
-    """Return the name of a cluster's or instance's subnet group. Documents of older releases may lack it."""
+    """Return the name of a cluster's or instance's subnet group. That is the default one if it stores none."""
     group = document.get("DBSubnetGroup") or DEFAULT_SUBNET_GROUP
     return str(group["DBSubnetGroupName"] if isinstance(group, dict) else group).lower()
 

@@ -1,7 +1,7 @@
 """Records who created and changed each resource, and lets a lesson's cells change only that lesson's resources.
 
-The record is the lab's only proof that a resource belongs to a lesson. A resource without a record, such as one from
-an earlier release, belongs to the user. Records are kept after a deletion, because a rename deletes the old document.
+The record is the lab's only proof that a resource belongs to a lesson. A resource without one belongs to the user.
+Records are kept after a deletion, because a rename deletes the old document.
 """
 
 import re

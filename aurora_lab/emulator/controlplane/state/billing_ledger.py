@@ -23,7 +23,7 @@ from aurora_lab.emulator.controlplane.schema.documents import (
 )
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE_STATUSES
-from aurora_lab.emulator.controlplane.store import Document, Kind, Store, WriteHook
+from aurora_lab.emulator.controlplane.store import Document, Kind, Store
 
 LEDGER_ENTRY: Final = Kind[Document]("Ledger")
 CLOCK_ENTRY = "clock"
@@ -38,22 +38,10 @@ class BillingLedger:
 
     def __init__(self, store: Store) -> None:
         self._store = store
-        self._hooks: dict[Kind[Any], WriteHook] = {
-            CLUSTER: self._record_cluster,
-            INSTANCE: self._record_instance,
-            CLUSTER_SNAPSHOT: self._record_snapshot,
-        }
-        for kind, hook in self._hooks.items():
-            store.set_write_hook(kind, hook)
+        store.set_write_hook(CLUSTER, self._record_cluster)
+        store.set_write_hook(INSTANCE, self._record_instance)
+        store.set_write_hook(CLUSTER_SNAPSHOT, self._record_snapshot)
         store.set_write_hook(PROXY, self._record_proxies)
-
-    def start_recording(self, scale: float) -> None:
-        """Record the lab clock's scale, and add entries for resources that predate the ledger."""
-        self.record_clock_scale(scale)
-        for kind, hook in self._hooks.items():
-            for document in self._store.all(kind):
-                with self._store.transaction():
-                    hook(document[f"{kind}Identifier"], document)
 
     def record_clock_scale(self, scale: float) -> None:
         """Record that `scale` lab seconds pass per real second from now on. 0 stops the clock."""

@@ -54,15 +54,15 @@ class HistoryFile:
         self._codecs = codecs
         self._saved: Logs = {}
         self.created = iso_timestamp()
-        """Nothing from before this time is recorded."""
+        """Entries from before this time may be missing."""
 
     def load(self) -> Logs:
-        """Return the stored logs. A damaged file is deleted."""
+        """Return the stored logs. A damaged file is deleted, and so is a log that is unknown or damaged."""
         try:
             self._saved = self._read()
         except (sqlite3.OperationalError, OSError) as error:
             log.warning("%s can't be opened: %s", self._path, error)
-        except (sqlite3.DatabaseError, zlib.error, ValueError, TypeError, LookupError) as error:
+        except (sqlite3.DatabaseError, ValueError, TypeError) as error:
             log.warning("%s is damaged, and starts empty: %r", self._path, error)
             self._path.unlink()
             self.created = iso_timestamp()
@@ -110,17 +110,25 @@ class HistoryFile:
         database.execute(TRIM_SQL, {"log": name, "length": len(entries)})
 
     def _read(self) -> Logs:
-        logs: dict[str, list[Any]] = {}
-        lengths: dict[str, int] = {}
-        with closing(self._connect()) as database:
+        logs = {}
+        with closing(self._connect()) as database, database:
+            for (name,) in database.execute("SELECT DISTINCT log FROM batch").fetchall():
+                query = "SELECT length, entries FROM batch WHERE log = ? ORDER BY sequence"
+                batches = database.execute(query, (name,)).fetchall()
+                try:
+                    decode = self._codecs[name.partition(" ")[0]].decode
+                    entries = [
+                        decode(row) for _, data in batches for row in json.loads(zlib.decompress(data))
+                    ]
+                    logs[name] = entries[-batches[-1][0] :]
+                except (zlib.error, ValueError, TypeError, LookupError) as error:
+                    log.warning(
+                        "the log %s in %s can't be read, and starts empty: %r", name, self._path, error
+                    )
+                    database.execute("DELETE FROM batch WHERE log = ?", (name,))
+                    database.execute("UPDATE file SET created = ?", (self.created,))
             [self.created] = database.execute("SELECT created FROM file").fetchone()
-            for name, length, data in database.execute(
-                "SELECT log, length, entries FROM batch ORDER BY sequence"
-            ):
-                decode = self._codecs[name.partition(" ")[0]].decode
-                logs.setdefault(name, []).extend(map(decode, json.loads(zlib.decompress(data))))
-                lengths[name] = length
-        return {name: entries[-lengths[name] :] for name, entries in logs.items()}
+        return logs
 
     def _connect(self) -> sqlite3.Connection:
         database = sqlite3.connect(self._path)

@@ -2,8 +2,7 @@
 
 It reads the records that `moto/persistence/kms.py` stores, so it needs neither moto nor its lock.
 
-Older releases lost their keys when the region stopped. An unknown key therefore doesn't affect an existing cluster,
-and is rejected only for a new cluster or snapshot.
+An unknown key doesn't affect an existing cluster, and is rejected only for a new cluster or snapshot.
 """
 
 from dataclasses import dataclass
@@ -42,8 +41,8 @@ def default_kms_key_arn(region: RegionState, alias: str = AWS_MANAGED_KEY) -> st
 
 
 def is_aws_managed_key(arn: str) -> bool:
-    """Return whether a stored ARN is that of an AWS managed key. Older releases stored the ARN of its alias."""
-    return any(arn.endswith((f":{alias}", f":key/{key_id}")) for alias, key_id in AWS_MANAGED_KEY_IDS.items())
+    """Return whether a stored ARN is that of an AWS managed key."""
+    return arn.rpartition(":key/")[2] in AWS_MANAGED_KEY_IDS.values()
 
 
 def find_kms_key(region: RegionState, name: str) -> KmsKey | None:

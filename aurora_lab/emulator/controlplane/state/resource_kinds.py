@@ -206,7 +206,6 @@ COVERED_KINDS: Final[Mapping[str, ResourceKind]] = {
 
 EXEMPT_KINDS: Final[Mapping[str, str]] = {
     "Author": "It describes another document, and is restored with that.",
-    "Creator": "Commit ca812e08 wrote it also for cells that the learner had added, so it proves nothing.",
     "ReplacedRecord": "It is no resource anymore.",
     "Region": "Its faults and lags are restored as settings, and the rest is everybody's.",
     **dict.fromkeys(("VpcSummary", "Subnet", "DeletedEc2Resource"), "It is derived from EC2's records."),

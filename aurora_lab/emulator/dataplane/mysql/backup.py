@@ -91,10 +91,7 @@ class MySqlArchive(BackupArchive):
 
 
 def read_binlog_end(folder: Path) -> tuple[str, int] | None:
-    """Return the file and position at which the binlog of a backup or image ends.
-
-    Return None for backups from earlier releases, which didn't record it.
-    """
+    """Return the file and position at which the binlog of a backup or image ends, or None if that is unknown."""
     with suppress(FileNotFoundError, ValueError):  # the file isn't flushed, so a power cut may leave it empty
         end = json.loads((folder / END_FILE).read_text(encoding="utf-8"))
         return end["file"], end["size"]

@@ -1,29 +1,14 @@
-"""Prepares a volume when its writer starts.
+"""Gives a new volume its master user and initial database, when its writer starts."""
 
-A new volume gets its master user and initial database. A volume from an earlier release gets the current `mysql`
-schema, and its tables are converted to InnoDB.
-"""
-
-import logging
 from dataclasses import replace
 
 import pymysql
 
-from aurora_lab.emulator.dataplane.mysql import system_schema
 from aurora_lab.emulator.dataplane.mysql.servers import MySqlServers
-from aurora_lab.emulator.dataplane.mysql.sessions import error_message, quote_identifier
-from aurora_lab.emulator.dataplane.types import ClusterError, MasterUser, NotReachableError
+from aurora_lab.emulator.dataplane.mysql.sessions import quote_identifier
+from aurora_lab.emulator.dataplane.types import MasterUser
 
-log = logging.getLogger(__name__)
 _USER_EXISTS_QUERY = "SELECT 1 FROM mysql.user WHERE user = %s"
-
-CONVERT_TIMEOUT_SECONDS = 600.0
-"""The timeout for converting one table to InnoDB."""
-_NON_INNODB_TABLES_QUERY = """
-    SELECT table_schema, table_name FROM information_schema.tables
-    WHERE table_type = 'BASE TABLE' AND engine <> 'InnoDB'
-      AND table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')
-"""
 
 
 def needs_bootstrap(servers: MySqlServers) -> bool:
@@ -65,40 +50,3 @@ def set_master_password(cursor: pymysql.cursors.Cursor, servers: MySqlServers, m
     cursor.execute("ALTER USER %s@'%%' IDENTIFIED WITH %s BY %s", (master.username, plugin, master.password))
     cursor.execute("GRANT rds_superuser_role TO %s@'%%' WITH ADMIN OPTION", (master.username,))
     cursor.execute("SET DEFAULT ROLE ALL TO %s@'%%'", (master.username,))
-
-
-def update_system_schema(servers: MySqlServers, writer: str) -> None:
-    """Update the privileges and procedures on an earlier release's volume.
-
-    Readers and backups get the changes through the binlog.
-    """
-    mysql_version = servers.runtime.version()
-    try:
-        with servers.sessions.cached_cursor(writer) as cursor:
-            if not system_schema.is_schema_current(cursor, mysql_version):
-                system_schema.install_schema(cursor, mysql_version)
-    except NotReachableError:
-        raise
-    except ClusterError as error:  # earlier releases let users create tables with these names
-        log.warning("The mysql schema was not updated: %s", error)
-
-
-def convert_tables_to_innodb(servers: MySqlServers, writer: str) -> bool:
-    """Convert tables of other storage engines, which earlier releases of the lab allowed, to InnoDB.
-
-    Return whether any table was converted. Readers and backups don't have the rows of such tables.
-    """
-    converted = False
-    # This query uses the default timeout, so that the caller notices a hung writer.
-    if not (tables := servers.sessions.query(writer, _NON_INNODB_TABLES_QUERY)):
-        return False
-    with servers.sessions.open(writer, CONVERT_TIMEOUT_SECONDS) as connection, connection.cursor() as cursor:
-        for schema, table in tables:
-            try:
-                cursor.execute(
-                    f"ALTER TABLE {quote_identifier(schema)}.{quote_identifier(table)} ENGINE = InnoDB"
-                )
-                converted = True
-            except pymysql.MySQLError as error:
-                log.warning("%s.%s could not be converted to InnoDB: %s", schema, table, error_message(error))
-    return converted

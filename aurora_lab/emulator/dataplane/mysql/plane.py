@@ -13,12 +13,11 @@ from aurora_lab.emulator.dataplane.mysql import readers
 from aurora_lab.emulator.dataplane.mysql.backup import MySqlArchive, MySqlBackup
 from aurora_lab.emulator.dataplane.mysql.bootstrap import (
     bootstrap_volume,
-    convert_tables_to_innodb,
     needs_bootstrap,
     set_master_password,
-    update_system_schema,
 )
 from aurora_lab.emulator.dataplane.mysql.metrics import MySqlVolumeMonitor, measure_instance
+from aurora_lab.emulator.dataplane.mysql.migration import convert_tables_to_innodb, update_system_schema
 from aurora_lab.emulator.dataplane.mysql.parameters import apply_parameters
 from aurora_lab.emulator.dataplane.mysql.replay import restore_image
 from aurora_lab.emulator.dataplane.mysql.server_options import LOWER_CASE_TABLE_NAMES
@@ -34,7 +33,6 @@ from aurora_lab.emulator.dataplane.types import (
     TopologyRow,
 )
 from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime
-from aurora_lab.emulator.runtime.mysql.versions import LENIENT_MARKER, has_lenient_sql_mode
 
 MASTER_SESSION_ID = "MASTER_SESSION_ID"
 
@@ -79,7 +77,6 @@ class MySqlPlane(ClusterPlane):
         temp_dir = self.layout.temp_path(self.layout.seed)
         template.copy_to(temp_dir)
         self.layout.set_bootstrap_record(BootstrapRecord(template_path, "", master, database))
-        self._record_lenient_sql_mode(temp_dir)
         temp_dir.rename(self.layout.seed)
         self.backup.initialize_from_template()
 
@@ -88,13 +85,8 @@ class MySqlPlane(ClusterPlane):
             if self._prepare_volume_folder():
                 temp_dir = restore_image(self.servers, source.image, source.until)
                 self.layout.set_bootstrap_record(BootstrapRecord(source.image, "", master, database))
-                self._record_lenient_sql_mode(temp_dir)
                 self.backup.initialize_from_data_dir(temp_dir)
                 temp_dir.rename(self.layout.seed)
-
-    def _record_lenient_sql_mode(self, data: Path) -> None:
-        if has_lenient_sql_mode(data):
-            self.servers.runtime.write(self.layout.volume / LENIENT_MARKER, "")
 
     def _prepare_volume_folder(self) -> bool:
         """Prepare the folder for a new volume. Return False if the volume already exists."""

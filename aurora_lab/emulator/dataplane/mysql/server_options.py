@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from zlib import crc32
 
-from aurora_lab.emulator.runtime.mysql.versions import LEGACY_VERSION, aurora_version_number, major_version
+from aurora_lab.emulator.runtime.mysql.versions import STRICT_VERSION, aurora_version_number, major_version
 
 LOWER_CASE_TABLE_NAMES = "lower_case_table_names"
 """A parameter that is fixed at initialization. A nonzero value is recorded in the data directory, in a file that is
@@ -91,15 +91,14 @@ def default_options(version: str) -> Mapping[str, str]:
     """Return a version's default options, which parameters can override."""
     return (
         _DEFAULT_OPTIONS
-        if version == LEGACY_VERSION
+        if version == STRICT_VERSION
         else {**_DEFAULT_OPTIONS, **_LENIENT_SQL_MODE, **_DEFAULTS_BY_MAJOR[major_version(version)]}
     )
 
 
 def read_lower_case_setting(data: Path) -> str:
-    """Return the `lower_case_table_names` that a data directory was initialized with."""
+    """Return the `lower_case_table_names` that a data directory was initialized with. An empty file means 1."""
     try:
-        # Earlier releases left the file empty.
         return (data / LOWER_CASE_TABLE_NAMES).read_text(encoding="ascii") or "1"
     except FileNotFoundError:
         return "0"

@@ -7,28 +7,17 @@ the newest 8.4 on conda-forge.
 
 import re
 from collections.abc import Mapping
-from pathlib import Path
 
 DEFAULT_VERSION = "8.4.mysql_aurora.8.4.7"
 VERSION_3 = "8.0.mysql_aurora.3.05.2"
-LEGACY_VERSION = "8.4.mysql_aurora.8.4.2"
-"""The default of earlier releases of the lab, which AWS never offered. It keeps its original parameter defaults."""
+STRICT_VERSION = "8.4.mysql_aurora.8.4.2"
+"""A version that only the lab has. It has MySQL's own parameter defaults, such as a strict `sql_mode`."""
 MYSQL_VERSIONS: Mapping[str, str] = {
     VERSION_3: "8.0.32",
-    LEGACY_VERSION: "8.4.2",
+    STRICT_VERSION: "8.4.2",
     DEFAULT_VERSION: "8.4.2",
 }
 """Maps each offered engine version, oldest first, to its MySQL version."""
-LENIENT_MARKER = "lenient"
-"""A marker file next to a volume's data, which suppresses the warning that the default `sql_mode` isn't strict."""
-
-
-def has_lenient_sql_mode(data: Path) -> bool:
-    """Whether a data directory was created with Aurora's non-strict `sql_mode`.
-
-    The table `rds_configuration` serves as the marker, because the lab added it in the same release as that mode.
-    """
-    return (data / "mysql" / "rds_configuration.ibd").exists()
 
 
 def major_version(version: str) -> str:

@@ -226,7 +226,7 @@ def test_evaluation_does_not_overwrite_a_concurrent_change(alarms, monkeypatch):
     assert (alarm["Threshold"], alarm["StateValue"]) == (20, NO_DATA)
 
 
-def test_alarm_of_an_earlier_release_with_an_unknown_statistic_is_not_evaluated(alarms):
+def test_alarm_with_an_unknown_statistic_is_not_evaluated(alarms):
     alarms.put_alarm(TreatMissingData="breaching")
     alarms.store.put(ALARM, "orders", {**alarms.store.get(ALARM, "orders"), "statistic": "Avg"})
     assert alarms.evaluate()["StateValue"] == NO_DATA

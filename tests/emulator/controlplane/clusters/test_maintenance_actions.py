@@ -1,7 +1,7 @@
 """Tests of describing and applying pending maintenance actions."""
 
 from aurora_lab.emulator.controlplane.clusters.maintenance_actions import MAINTENANCE_ACTIONS, OPT_IN_TYPES
-from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, LEGACY_VERSION, MYSQL_VERSIONS
+from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, MYSQL_VERSIONS, STRICT_VERSION
 from support.fakes.documents import store_cluster
 from support.fakes.region import FakeRegion, RdsClient, expect_error, parameter_documentation
 
@@ -40,5 +40,5 @@ def test_mysql_cluster_is_offered_only_a_newer_minor_version(
     }
     action = {"Action": "db-upgrade", "Description": f"Upgrade to Aurora MySQL {DEFAULT_VERSION}"}
     assert call_rds("DescribePendingMaintenanceActions")["PendingMaintenanceActions"] == [
-        {"ResourceIdentifier": arns[LEGACY_VERSION], "PendingMaintenanceActionDetails": [action]}
+        {"ResourceIdentifier": arns[STRICT_VERSION], "PendingMaintenanceActionDetails": [action]}
     ]

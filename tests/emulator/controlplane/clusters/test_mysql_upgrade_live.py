@@ -10,7 +10,7 @@ import pytest
 
 from aurora_lab.emulator.client.client import endpoint_socket_addresses
 from aurora_lab.emulator.runtime.mysql.server import find_mysql_servers
-from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, LEGACY_VERSION, aurora_version_number
+from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, STRICT_VERSION, aurora_version_number
 from support.live.mysql_cluster import require_mysql_runtime
 from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion, start_local_region, unique_name
 from support.waiting import eventually
@@ -179,8 +179,8 @@ def test_failed_upgrade_keeps_old_version_and_interrupted_upgrade_resumes(region
     assert not list(Path(region.home.data).glob("clusters/*/volume/upgraded*"))
 
 
-def test_legacy_default_version_upgrades_and_emits_strict_mode_notice(region: LocalRegion) -> None:
-    name = create_cluster(region, LEGACY_VERSION)
+def test_strict_version_upgrades_and_emits_strict_mode_notice(region: LocalRegion) -> None:
+    name = create_cluster(region, STRICT_VERSION)
     start_upgrade(region, name)
     assert (wait_for_version(region, name), query(region, name, SELECT_SQL)) == (DEFAULT_VERSION, ROWS_BEFORE)
     assert "the new version doesn't use strict SQL mode" in str(event_messages(region, name))

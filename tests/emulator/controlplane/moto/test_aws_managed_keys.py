@@ -53,10 +53,9 @@ def test_managed_key_can_be_used_but_not_changed(served: ServedRegion) -> None:
     assert kms.decrypt(CiphertextBlob=ciphertext)["Plaintext"] == b"secret"
 
 
-def test_key_arn_and_alias_arn_of_older_releases_count_as_managed(served: ServedRegion) -> None:
+def test_only_an_aws_key_counts_as_managed(served: ServedRegion) -> None:
     kms = served.boto_client("kms")
     assert is_aws_managed_key(kms.describe_key(KeyId="alias/aws/rds")["KeyMetadata"]["Arn"])
-    assert is_aws_managed_key("arn:aws:kms:us-west-2:123456789012:alias/aws/rds")
     assert not is_aws_managed_key(kms.create_key()["KeyMetadata"]["Arn"])
 
 

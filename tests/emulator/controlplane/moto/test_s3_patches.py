@@ -8,7 +8,6 @@ import pytest
 from botocore.exceptions import ClientError
 
 from aurora_lab.emulator.controlplane.moto.persistence import s3_objects
-from aurora_lab.emulator.controlplane.moto.persistence.s3 import OBJECT_VERSION
 from aurora_lab.emulator.controlplane.moto.s3_content import LazyContent
 from support.fakes.script import patch_everywhere
 from support.fakes.served_region import RestartableRegion
@@ -59,16 +58,6 @@ def test_multipart_object_and_its_copy_are_readable(
             assert s3.get_object_acl(**key)["Grants"][0]["Permission"] == "FULL_CONTROL"
         assert [s3.head_object(**key, PartNumber=1).get("PartsCount") for key in (DUMP, COPY)] == [2, None]
         restartable.restart()
-
-
-def test_copy_that_an_earlier_release_stored_is_readable(restartable: RestartableRegion, s3: Any) -> None:
-    s3.complete_multipart_upload(**upload_parts(s3, ChecksumAlgorithm="CRC32"))
-    s3.copy_object(**COPY, CopySource=DUMP)
-    source, copy = restartable.region.store.all(OBJECT_VERSION)
-    copy.update({field: source[field] for field in ("Upload", "Checksum", "Headers")})
-    restartable.region.store.put(OBJECT_VERSION, copy["Id"], copy)
-    restartable.restart()
-    assert restartable.client("s3").get_object(**COPY)["Body"].read() == BODY
 
 
 def test_range_reads_only_that_range(s3: Any, monkeypatch: pytest.MonkeyPatch) -> None:

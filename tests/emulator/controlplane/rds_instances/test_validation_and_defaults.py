@@ -29,21 +29,6 @@ def test_common_instance_classes_are_accepted(region: FakeRegion, instance_class
     )
 
 
-def test_document_of_older_release_gets_defaults_for_missing_fields(region: FakeRegion) -> None:
-    region.create_rds_instance()
-
-    def remove_newer_fields(item: dict[str, Any]) -> None:
-        for name in ("OptionGroupMemberships", "DBSubnetGroup", "DatabaseInsightsMode", "StorageThroughput"):
-            del item[name]
-
-    region.update_document("DBInstance", "pg", remove_newer_fields)
-    instance = region.describe_instance()
-    assert instance["OptionGroupMemberships"][0]["OptionGroupName"] == "default:postgres-17"
-    assert instance["DBSubnetGroup"]["DBSubnetGroupName"] == "default"
-    region.rds("ModifyDBInstance", DBInstanceIdentifier="pg", AllocatedStorage=30, ApplyImmediately=True)
-    assert region.wait_for_instance()["AllocatedStorage"] == 30
-
-
 @pytest.mark.extended
 @pytest.mark.parametrize(
     ("params", "code", "message"),

@@ -91,10 +91,8 @@ def test_programs_have_the_groups_of_running_ec2_instances(shop: Shop) -> None:
     assert f"open only to members of {web}." in shop.problem()
 
 
-@pytest.mark.parametrize(
-    ("protocol", "is_allowed"), [("6", True), ("TCP", True), ("all", True), ("17", False)]
-)
-def test_protocol_may_be_a_number_or_in_any_case(protocol: str, is_allowed: bool) -> None:
+@pytest.mark.parametrize(("protocol", "is_allowed"), [("tcp", True), ("-1", True), ("udp", False)])
+def test_protocol_must_include_tcp(protocol: str, is_allowed: bool) -> None:
     rule = {
         "ip_protocol": protocol,
         "from_port": 5432,

@@ -42,7 +42,7 @@ def test_port_is_open_only_if_rule_matches_protocol_port_and_source(
 ) -> None:
     groups = {"sg-1": {"GroupName": "db", "Ingress": ingress}, "sg-2": {"GroupName": "no", "Ingress": []}}
     assert (port_blocked_reason(groups, ["sg-2", "sg-1"], 5432, USER_PROGRAMS) == "") == is_open
-    # Earlier releases stored ids that EC2 doesn't have. They don't open a closed group.
+    # Ids that EC2 doesn't have don't open a closed group.
     assert "No inbound rule" in port_blocked_reason(groups, ["sg-2", "sg-made-up"], 5432, USER_PROGRAMS)
     assert port_blocked_reason(groups, ["sg-made-up"], 5432, USER_PROGRAMS) == ""
 

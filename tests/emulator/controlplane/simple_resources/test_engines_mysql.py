@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from aurora_lab.emulator.controlplane.simple_resources.engines import resolve_engine_version
-from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, LEGACY_VERSION
+from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, STRICT_VERSION
 from support.fakes.region import FakeRegion, RdsClient, expect_error
 
 MYSQL = {"Engine": "aurora-mysql"}
@@ -41,7 +41,7 @@ def test_versions_8_0_and_8_4_are_listed_with_features_and_upgrade_targets(
         ({"EngineVersion": "8.0"}, [VERSION_8_0]),
         ({"EngineVersion": VERSION_8_0}, [VERSION_8_0]),
         ({"EngineVersion": "5.7"}, []),
-        ({"DBParameterGroupFamily": "aurora-mysql8.4"}, [LEGACY_VERSION, DEFAULT_VERSION]),
+        ({"DBParameterGroupFamily": "aurora-mysql8.4"}, [STRICT_VERSION, DEFAULT_VERSION]),
     ],
 )
 def test_describe_engine_versions_filters_by_version_and_family(
@@ -60,7 +60,7 @@ def test_resolve_engine_version_expands_default_and_short_versions(idle_region: 
         ("8.0", VERSION_8_0),
         (VERSION_8_0, VERSION_8_0),
     )
-    for requested, expected in (*cases, (LEGACY_VERSION, LEGACY_VERSION)):
+    for requested, expected in (*cases, (STRICT_VERSION, STRICT_VERSION)):
         assert resolve_engine_version(idle_region, "aurora-mysql", requested) == expected  # type: ignore[arg-type]
 
 

@@ -207,7 +207,7 @@ def test_mistyped_security_group_is_refused(served: ServedRegion, create: Any) -
         create(served, DBSubnetGroupName=vpc.subnet_group, VpcSecurityGroupIds=[group, group[:-1]])
 
 
-def test_group_name_that_older_release_stored_can_be_repeated_and_cloned(served: ServedRegion) -> None:
+def test_attached_group_that_ec2_lacks_can_be_repeated_and_cloned(served: ServedRegion) -> None:
     cluster, groups = served.region.create_cluster(next(NAMES)), {"VpcSecurityGroupIds": ["a-name"]}
     served.region.update_document(
         CLUSTER, cluster, lambda item: item.update({"VpcSecurityGroups": format_security_groups(["a-name"])})

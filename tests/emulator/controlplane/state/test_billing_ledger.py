@@ -88,18 +88,6 @@ def test_rolled_back_transaction_is_not_recorded(store: Store) -> None:
     assert billing_ledger.export()["instances"] == []
 
 
-def test_start_recording_adds_existing_resources_once(store: Store) -> None:
-    store.put("DBCluster", "shop", cluster_document(StorageType="aurora-iopt1"))
-    store.put("DBInstance", "shop-1", instance_document("available"))
-    billing_ledger = BillingLedger(store)
-    billing_ledger.start_recording(10.0)
-    billing_ledger.start_recording(10.0)
-    assert instance_spans(billing_ledger) == [("db.r6g.large", True)]
-    exported = billing_ledger.export()
-    assert [kind for _, kind in exported["clusters"][0]["storage"]] == ["aurora-iopt1"]
-    assert [scale for _, scale in exported["scales"]] == [10.0]
-
-
 def test_manual_snapshot_is_recorded_until_deleted(store: Store) -> None:
     billing_ledger = BillingLedger(store)
     for status in ("creating", "available"):

@@ -67,3 +67,14 @@ def test_next_save_restores_everything_after_damage(tmp_path, page):
     file.save(logs)
     reopened = HistoryFile(path, CODECS)
     assert (reopened.load(), reopened.created) == (logs, file.created)
+
+
+@pytest.mark.parametrize("codecs", [{}, {"words": Codec(str, int)}], ids=["renamed", "other format"])
+def test_unreadable_log_costs_no_other_and_is_reported(tmp_path, codecs):
+    path = tmp_path / "history"
+    first = HistoryFile(path, {**CODECS, "words": Codec(str, str)})
+    first.created = "2020-01-01T00:00:00.000Z"
+    first.save({"words": ["one"], "numbers": [(1,)]})
+    second, third = HistoryFile(path, CODECS | codecs), HistoryFile(path, CODECS | codecs)
+    assert second.load() == third.load() == {"numbers": [(1,)]}
+    assert first.created < second.created == third.created

@@ -45,5 +45,5 @@ def test_disabled_key_or_key_pending_deletion_is_inaccessible(served: ServedRegi
         has_inaccessible_key(region, {"KmsKeyId": key}) for key in (disabled, pending_deletion, enabled)
     ]
     assert inaccessible == [True, True, False]
-    assert not has_inaccessible_key(region, {"KmsKeyId": "lost by an older release"})
+    assert not has_inaccessible_key(region, {"KmsKeyId": "unknown"})
     assert not has_inaccessible_key(region, {})

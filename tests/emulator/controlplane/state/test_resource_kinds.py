@@ -10,4 +10,4 @@ def test_each_stored_kind_is_covered_by_savepoints_or_exempt():
     sources = (path.read_text(encoding="utf-8") for path in (ROOT / "aurora_lab/emulator").rglob("*.py"))
     calls = [match for source in sources for match in KIND_NAME.findall(source)]
     stored = {f"ec2:{name}" if call == "tagged_type" else name for call, name in calls}
-    assert stored == {*COVERED_KINDS, *EXEMPT_KINDS, *REFERRING_KINDS} - {"Creator"}
+    assert stored == {*COVERED_KINDS, *EXEMPT_KINDS, *REFERRING_KINDS}

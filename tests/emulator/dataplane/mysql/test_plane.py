@@ -16,10 +16,9 @@ import pytest
 
 from aurora_lab.emulator.dataplane.images import BackupError
 from aurora_lab.emulator.dataplane.mysql import binlog, server_options
-from aurora_lab.emulator.dataplane.mysql.bootstrap import convert_tables_to_innodb
+from aurora_lab.emulator.dataplane.mysql.migration import convert_tables_to_innodb
 from aurora_lab.emulator.dataplane.types import InstanceSpec, NotReachableError, ParameterError, RestoreSource
 from aurora_lab.emulator.dataplane.wal_archive import MAX_BASE_BACKUPS
-from aurora_lab.emulator.runtime.mysql.versions import LENIENT_MARKER
 from support.live.cluster import ClusterFactory
 from support.live.mysql_cluster import DATABASE, MASTER, MySqlCluster
 from support.waiting import eventually
@@ -367,7 +366,7 @@ def test_storage_engines_other_than_innodb_are_rejected(
 
 
 @pytest.mark.slow
-def test_myisam_rows_from_older_release_reach_readers_and_backups(
+def test_migrated_myisam_rows_reach_readers_and_backups(
     mysql_cluster: MySqlCluster, mysql_cluster_factory: ClusterFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as patch:
@@ -513,7 +512,3 @@ def test_truncated_binlog_is_read_up_to_last_complete_event(
     torn = tmp_path / "binlog.000001"
     torn.write_bytes(newest.read_bytes()[: commits[-1][0] + 30])
     assert [(item.position, item.committed_at) for item in binlog.read_transactions(torn)] == commits[:-1]
-
-
-def test_new_volume_has_marker_that_suppresses_strict_mode_notice(shared_mysql_cluster: MySqlCluster) -> None:
-    assert (shared_mysql_cluster.plane.layout.volume / LENIENT_MARKER).exists()

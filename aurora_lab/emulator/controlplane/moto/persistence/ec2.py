@@ -90,8 +90,7 @@ DHCP_OPTIONS: Final = (
 
 def open_persister(region: RegionState, backend: Any, _app: Any) -> Persister:
     install_deletion_guards(region, backend)
-    stored_groups = region.store.view(EC2_SECURITY_GROUP)
-    if DEFAULT_SECURITY_GROUP in stored_groups:
+    if DEFAULT_SECURITY_GROUP in region.store.view(EC2_SECURITY_GROUP):
         del backend.groups[backend.default_vpc.id][DEFAULT_SECURITY_GROUP]
     # AWS's prefix lists are stored at EC2's first use, and the default VPC with them. From then on, the records
     # replace moto's defaults, whose ids are random and which the user may have changed or deleted.
@@ -116,12 +115,6 @@ def open_persister(region: RegionState, backend: Any, _app: Any) -> Persister:
     # A default VPC that couldn't be restored still has its record, and keeps its groups.
     if default_vpc_id not in backend.vpcs and default_vpc_id not in region.store.view(VPC_RECORD):
         backend.groups.pop(default_vpc_id, None)
-    # Earlier releases committed a VPC before its default group, and may have been killed in between.
-    for vpc_id in backend.vpcs.keys() - {group.get("VpcId") for group in stored_groups.values()}:
-        if not backend.groups.get(vpc_id):
-            backend.create_security_group(
-                "default", "default VPC security group", vpc_id=vpc_id, is_default=True
-            )
     for interface in backend.enis.values():  # A subnet would hand out these addresses again.
         if interface.instance:
             interface.subnet._subnet_ips[interface.private_ip_address] = interface.instance

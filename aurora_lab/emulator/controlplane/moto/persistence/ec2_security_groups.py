@@ -8,12 +8,13 @@ from moto.ec2.models import security_groups as models
 from aurora_lab.emulator.controlplane.moto.persistence.records import (
     RecordType,
 )
-from aurora_lab.emulator.controlplane.security_groups.rules import normalize_protocol
 from aurora_lab.emulator.controlplane.simple_resources.subnets import DEFAULT_GROUP_NAME, EC2_SECURITY_GROUP
 from aurora_lab.emulator.controlplane.store import Document
 
 RULE_ATTRIBUTES = ("id", "ip_protocol", "from_port", "to_port", "ip_range", "source_group", "prefix_list_id")
 """The attributes of moto's rules."""
+PROTOCOL_NAMES = {"all": "-1", "1": "icmp", "6": "tcp", "17": "udp"}
+"""A request may give a protocol by its number, or by its name in any case."""
 
 
 def _collect_groups(backend: Any) -> dict[str, Any]:
@@ -53,7 +54,8 @@ def _rule_from_document(backend: Any, group_id: str, document: Mapping[str, Any]
 def _normalize_rules(group: Any) -> None:
     """Give modified rules the form that moto gives to new and restored ones."""
     for rule in (*group.ingress_rules, *group.egress_rules):
-        rule.ip_protocol = rule.ip_protocol and normalize_protocol(rule.ip_protocol)
+        protocol = rule.ip_protocol and str(rule.ip_protocol).lower()
+        rule.ip_protocol = PROTOCOL_NAMES.get(protocol, protocol)
         if rule.ip_protocol == "-1":
             rule.from_port = rule.to_port = None
 

@@ -67,13 +67,12 @@ def _dump_bus(backend: Any, bus: Any) -> Document:
 
 
 def _load_bus(backend: Any, record: Document) -> None:
-    # Earlier releases stored only the name.
     bus = models.EventBus(backend.account_id, backend.region_name, record["name"])
     write_fields(bus, record, BUS_FIELDS)
-    vars(bus).update({name: load_time(record[name]) for name in BUS_TIMES if name in record})
-    for statement in record.get("statements", ()):
+    vars(bus).update({name: load_time(record[name]) for name in BUS_TIMES})
+    for statement in record["statements"]:
         bus._statements[statement["Sid"]] = models.EventBusPolicyStatement.from_dict(statement)
-    backend.tagger.tags[bus.arn] = record.get("tags", {})
+    backend.tagger.tags[bus.arn] = record["tags"]
     backend.event_buses[bus.name] = bus
 
 
@@ -88,12 +87,6 @@ def _dump_rule(backend: Any, rule: Any) -> Document:
         "pattern": rule.event_pattern.dump(),
         "tags": backend.tagger.get_tag_dict_for_resource(rule.arn),
     }
-
-
-def _add_rule_arn(backend: Any, record: Document) -> Document:
-    bus = "" if record["event_bus_name"] == DEFAULT_BUS else f"{record['event_bus_name']}/"
-    prefix = f"arn:{backend.partition}:events:{backend.region_name}:{backend.account_id}"
-    return {"arn": f"{prefix}:rule/{bus}{record['name']}", **record}
 
 
 def _load_rule(backend: Any, record: Document) -> None:
@@ -111,7 +104,7 @@ RECORD_TYPES: Final = with_other_resources(
         RecordType(
             Kind("EventBus"), ("name", "arn"), lambda events: events.event_buses, _dump_bus, _load_bus
         ),
-        RecordType(EVENT_RULE, ("arn", "name"), _collect_rules, _dump_rule, _load_rule, _add_rule_arn),
+        RecordType(EVENT_RULE, ("arn", "name"), _collect_rules, _dump_rule, _load_rule),
     ),
     Kind("events:Other"),
     "approved_parent_event_bus_names connections destinations event_sources partner_event_sources",

@@ -22,7 +22,7 @@ def read_fields(model: Any, fields: Fields) -> Document:
 
 
 def write_fields(model: Any, record: Document, fields: Fields) -> None:
-    """Set the attributes from a record. If an older record lacks a field, the attribute keeps its default."""
+    """Set the attributes from a record. An attribute whose field it lacks keeps moto's default."""
     for field, attribute in fields.items():
         if field in record:
             setattr(model, attribute, copy.deepcopy(record[field]))

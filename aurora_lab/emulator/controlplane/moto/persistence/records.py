@@ -34,10 +34,7 @@ from aurora_lab.emulator.controlplane.store import Document, Kind, created_by
 log = logging.getLogger(__name__)
 
 POSITION = "Position"
-"""The field that orders records by creation, so that lists have the same order after a restart.
-
-Earlier releases didn't write it for all kinds. Records without it come first.
-"""
+"""The field that orders records by creation, so that lists have the same order after a restart. It is optional."""
 
 RecordKey = tuple[Kind[Document], str]
 Changes = Mapping[RecordKey, tuple[Document | None, Document | None]]
@@ -71,8 +68,6 @@ class RecordType:
     """Returns the record for a backend and one of its objects."""
     load: Callable[[Any, Document], None]
     """Recreates a record's object in a backend."""
-    upgrade: Callable[[Any, Document], Document] = lambda _backend, record: record
-    """Returns the record with the handles that earlier releases didn't store."""
     unique_name: str = ""
     """A field besides the id that no two resources share. A new resource with that name replaces an unrestored one."""
     changing: Callable[[Any], Iterable[str]] = lambda _backend: ()
@@ -123,11 +118,9 @@ class RecordPersister:
     def _restore(self, record_type: RecordType) -> None:
         kind = record_type.kind
         id_field = next(iter(record_type.handles))
-        for stored in sorted(self._store.all(kind), key=_position):
-            self._next_position = max(self._next_position, _position(stored) + 1)
-            record = stored
+        for record in sorted(self._store.all(kind), key=_position):
+            self._next_position = max(self._next_position, _position(record) + 1)
             try:
-                record = record_type.upgrade(self._backend, stored)
                 key = kind, record[id_field]
                 record_type.load(self._backend, json.loads(json.dumps(record)))
             except Exception as error:

@@ -16,7 +16,6 @@ from aurora_lab.emulator.controlplane.moto.persistence.fields import (
     write_fields,
 )
 from aurora_lab.emulator.controlplane.moto.s3_content import ContentFile, JoinedParts
-from aurora_lab.emulator.controlplane.moto.s3_patches import forget_parts
 from aurora_lab.emulator.controlplane.store import Document
 
 OBJECT_FIELDS: Final = {
@@ -159,9 +158,7 @@ def _load_object(backend: Any, record: Document, path: Path) -> Any:
     version.metadata.clear()
     version.metadata.update(record["Headers"])
     version._expiry = record["RestoreExpiryDate"] and load_time(record["RestoreExpiryDate"])
-    if record["Upload"] and "-" not in record["ETag"]:
-        forget_parts(version)  # Earlier releases stored a copy with the parts and checksum of its source.
-    elif record["Upload"]:
+    if record["Upload"]:
         version.multipart = _load_upload(version, record["Upload"])
     return version
 

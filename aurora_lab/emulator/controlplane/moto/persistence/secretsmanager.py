@@ -50,7 +50,7 @@ def _load_secret(backend: Any, record: Document) -> None:
     for version in record["versions"].values():
         if version.get(BINARY_FIELD):
             version[BINARY_FIELD] = b64decode(version[BINARY_FIELD])
-    for config in record.get("replicas", ()):
+    for config in record["replicas"]:
         failure = None if config["Status"] == "InSync" else config["Status"]
         replica = models.ReplicaSecret(secret, config["Region"], failure, config["StatusMessage"])
         secret.replicas.append(replica)

@@ -12,7 +12,6 @@ from aurora_lab.emulator.controlplane.moto.persistence import ec2_security_group
 from aurora_lab.emulator.controlplane.moto.persistence.unrestored import REPLACED_RECORD
 from aurora_lab.emulator.controlplane.secrets_manager import SECRET
 from aurora_lab.emulator.controlplane.startup_notices import pop_startup_notices
-from aurora_lab.emulator.controlplane.store import Document, Kind
 from support.fakes.served_region import RestartableRegion
 from support.fakes.supporting_resources import MAKERS, Workload
 
@@ -89,29 +88,6 @@ def test_call_that_moto_refuses_halfway_changes_nothing(restartable: Restartable
         "DelaySeconds": "0"
     }
     assert restartable.served.receive_messages(queue) == [1]
-
-
-@pytest.mark.essential
-def test_records_of_earlier_releases_are_restored(restartable: RestartableRegion) -> None:
-    store, prefix = restartable.region.store, "arn:aws:events:us-west-2:123456789012"
-    topic = "arn:aws:sns:us-west-2:123456789012:orders.fifo"
-    rule = {"name": "all", "state": "DISABLED", "pattern": '{"source": ["shop"]}', "targets": [], "tags": {}}
-    records: dict[tuple[str, str], Document] = {
-        ("SnsTopic", topic): {"name": "orders.fifo", "arn": topic, "fifo_topic": "true", "_tags": {}},
-        ("EventBus", "shop"): {"name": "shop"},
-        ("EventRule", f"{prefix}:rule/all"): {**rule, "event_bus_name": "default"},
-        ("EventRule", f"{prefix}:rule/shop/all"): {**rule, "event_bus_name": "shop"},
-    }
-    for (kind, name), record in records.items():
-        store.put(Kind(kind), name, record)
-    assert restartable.client("sns").get_topic_attributes(TopicArn=topic)["Attributes"]["FifoTopic"] == "true"
-    restartable.client("events").enable_rule(Name="all", EventBusName="shop")
-    restartable.restart()
-    states = [
-        restartable.client("events").describe_rule(Name="all", EventBusName=bus)["State"]
-        for bus in ("default", "shop")
-    ]
-    assert (states, len(restartable.region.store.all(Kind("EventRule")))) == (["DISABLED", "ENABLED"], 2)
 
 
 def test_damaged_secret_is_reported_without_its_value_and_kept(

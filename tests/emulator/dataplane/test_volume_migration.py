@@ -1,17 +1,14 @@
 """Opening a volume that an older release created: its data is kept, and its built-in functions are updated."""
 
 from collections.abc import Iterator
-from dataclasses import replace
 from pathlib import Path
 
 import psycopg
 import pytest
 
-from aurora_lab.emulator.dataplane.connections import WRONG_PASSWORD_ERROR
 from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
 from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate, system_objects_version
-from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError, RestoreSource
-from aurora_lab.emulator.dataplane.volume import reset_bootstrap_record
+from aurora_lab.emulator.dataplane.types import ClusterError, RestoreSource
 from support.live.cluster import DATABASE, MASTER, ClusterFactory, DataPlaneCluster, wait_until
 
 pytestmark = pytest.mark.extended
@@ -53,23 +50,6 @@ def test_old_volume_without_instances_starts_writer_and_reader(old_cluster: Data
     assert cluster.query_value(cluster.one, "SELECT current_user") == MASTER.username
     cluster.plane.start_reader(cluster.two, cluster.one)
     assert cluster.query_value(cluster.two, "SELECT pg_is_in_recovery()")
-
-
-def test_half_bootstrapped_old_volume_starts_after_bootstrap_record_is_reset(
-    old_cluster: DataPlaneCluster,
-) -> None:
-    old_cluster.plane.create_volume(MASTER, DATABASE)
-    layout = old_cluster.plane.layout
-    record = layout.bootstrap_record()
-    assert record is not None
-    layout.set_bootstrap_record(replace(record, master=None, database=None, replication_password=None))
-    cluster = reopen_with_current_release(old_cluster)
-    with pytest.raises(NotReachableError, match=WRONG_PASSWORD_ERROR):
-        cluster.plane.start_writer(cluster.one)
-    reset_bootstrap_record(cluster.plane.servers, MASTER, DATABASE)
-    cluster.plane.start_writer(cluster.one)
-    assert cluster.query_value(cluster.one, "SELECT current_user") == MASTER.username
-    cluster.plane.start_reader(cluster.two, cluster.one)
 
 
 def test_old_snapshot_taken_before_first_instance_can_be_restored(old_cluster: DataPlaneCluster) -> None:

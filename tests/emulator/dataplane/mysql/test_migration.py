@@ -5,7 +5,7 @@ from pathlib import Path
 import pymysql
 import pytest
 
-from aurora_lab.emulator.dataplane.mysql import bootstrap
+from aurora_lab.emulator.dataplane.mysql import migration
 from support.fakes.dataplane import fake_mysql_servers
 
 
@@ -19,7 +19,7 @@ def test_table_that_cannot_be_converted_does_not_stop_the_others(
         "`notes`": [],
         "`wide`": pymysql.OperationalError(1118, "Row size too large"),
     }
-    assert bootstrap.convert_tables_to_innodb(servers, "one") is converted
+    assert migration.convert_tables_to_innodb(servers, "one") is converted
     assert len(servers.sessions.matching("ALTER")) == len(tables)
     assert caplog.messages == ["shop.wide could not be converted to InnoDB: Row size too large"] * bool(
         tables
