@@ -12,6 +12,8 @@ from aurora_lab.course.formats.notebooks import Notebook
 from aurora_lab.course.places import COURSE_ENV_VAR, CatalogEntry, CourseError, find_places, read_catalog
 from aurora_lab.course.shift.record import SHIFT_LESSON_NUMBER, SHIFT_TITLE
 
+SHIFT_POINTS = 5
+"""One for each incident. A shift has no checks that would tell its maximum."""
 LESSON_NUMBER_PATTERN = re.compile(r"(?<![a-z])(?:lesson|lektion)[ _-]*(\d\d?)(?!\d)")
 """Matches `lesson 5` and the like, but no bare number: `05.ipynb` or `05_ann.ipynb` may be the fifth learner's."""
 

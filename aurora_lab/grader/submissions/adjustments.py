@@ -30,7 +30,7 @@ from textwrap import indent
 
 from aurora_lab.course.shift.record import SHIFT_LESSON_NUMBER
 from aurora_lab.grader.counting import format_points, sum_counted
-from aurora_lab.grader.lesson_info import max_points_by_exercise
+from aurora_lab.grader.lesson_info import SHIFT_POINTS, max_points_by_exercise
 from aurora_lab.grader.submissions.assignments import Assignment, Assignments
 from aurora_lab.grader.submissions.column_roles import KEYWORDS, detect_column_roles, normalize_text
 from aurora_lab.grader.submissions.csv_tables import (
@@ -363,6 +363,8 @@ class _RowParser:
 
     def _find_maxima(self, lesson: str) -> set[float]:
         """Return the points that count in each edition of a lesson that was handed in, and in the current edition."""
+        if lesson == SHIFT_LESSON_NUMBER:
+            return {SHIFT_POINTS}
         cores = {tuple(item.core) for item in self.learners.submissions if item.lesson == lesson}
         assignment = self.assignments.get(lesson)
         return {

@@ -8,6 +8,7 @@ from aurora_lab.grader.submissions.grade_store import GRADES_FILE, GradeStoreErr
 from aurora_lab.grader.submissions.roster import BRIGHTSPACE, CANVAS, ILIAS, MOODLE
 
 GRADEBOOK_FILE = "gradebook.csv"
+READY_FILE = "grades-ready.csv"
 FEEDBACK_FOLDER = "feedback"
 FEEDBACK_ZIPS = tuple(f"feedback-{platform}.zip" for platform in (BRIGHTSPACE, CANVAS, ILIAS, MOODLE))
 OUTPUT_PATTERNS = (
@@ -18,6 +19,7 @@ OUTPUT_PATTERNS = (
     "alike-[0-9][0-9].txt",
     "alike-[0-9][0-9].json",
     GRADEBOOK_FILE,
+    READY_FILE,
     *FEEDBACK_ZIPS,
 )
 """The files that a run replaces, whatever they hold."""

@@ -30,6 +30,7 @@ from aurora_lab.grader.submissions.pending import (
     record_platform_marks,
 )
 from aurora_lab.grader.submissions.predictions import format_wrong_predictions
+from aurora_lab.grader.submissions.readiness import report_readiness
 from aurora_lab.grader.submissions.report_folder import FEEDBACK_FOLDER, GRADEBOOK_FILE
 from aurora_lab.grader.submissions.roster import Roster
 from aurora_lab.grader.submissions.scoring import FinalGrade, compute_final_grades
@@ -109,7 +110,9 @@ def write_class_results(
             similarities.add(message)
             if (teams.find_team(item) or learner.name) in owners:
                 flagged.add((learner, item.lesson))
+    readiness, ready_counts = report_readiness(folder, learners, grades)
     summary = [
+        *readiness,
         *format_missed_exercises(find_missed_exercises(learners, grades)),
         *format_wrong_predictions([*find_counted_submissions(learners, grades)]),
         *format_learners(learners, grades, assignments, shorten, flagged),
@@ -132,6 +135,7 @@ def write_class_results(
         *_describe_adjustments(grades, adjustments, assignments),
         *adjustments.describe_unused_columns(),
         *gradebook_notes,
+        *ready_counts,
     ]
     is_adjusted = any(change.points for grade in grades for change in grade.changes)
     ungraded = [copy for item in ungraded for copy in teams.copies_for_members(item)]

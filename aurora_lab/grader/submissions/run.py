@@ -107,8 +107,9 @@ def prepare_run(
     `lesson` is for notebooks whose contents don't show theirs.
 
     If the learners got personalized lessons, `roster` and `seed` must be the ones that were passed to `handout`.
-    Raise TooManyFilesError, or CheckLoadError if a lesson's checks are broken.
+    Raise TooManyFilesError, or CourseError if the course's file or a lesson's checks are broken.
     """
+    _ = find_places().course  # Fail early if course.toml has a mistake, since the report needs it.
     clean_up_orphans()
     with tempfile.TemporaryDirectory(
         prefix=ownership.temp_prefix("class"), ignore_cleanup_errors=True

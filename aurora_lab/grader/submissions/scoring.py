@@ -6,8 +6,9 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from enum import IntEnum
 
+from aurora_lab.course.shift.record import SHIFT_LESSON_NUMBER
 from aurora_lab.grader.counting import is_counted, sum_counted
-from aurora_lab.grader.lesson_info import max_points_by_exercise
+from aurora_lab.grader.lesson_info import SHIFT_POINTS, max_points_by_exercise
 from aurora_lab.grader.report import Attempt
 from aurora_lab.grader.submissions.adjustments import Adjustment, Adjustments
 from aurora_lab.grader.submissions.assignments import LAST_ATTEMPT, Assignment, Assignments
@@ -151,8 +152,8 @@ def compute_final_grades(
         for other in assignments.get(lesson).lessons:
             if ungraded.isdisjoint({(key, other), (key, "")}):
                 attempts_by_key[key, other] += []
-    # A shift has no checks that would tell its maximum.
-    maxima = {attempt.lesson: attempt.of for attempts in attempts_by_key.values() for attempt in attempts}
+    maxima = {SHIFT_LESSON_NUMBER: SHIFT_POINTS}
+    maxima |= {attempt.lesson: attempt.of for attempts in attempts_by_key.values() for attempt in attempts}
     grades = []
     for (key, lesson), attempts in attempts_by_key.items():
         assignment = assignments.get(lesson)
