@@ -248,7 +248,7 @@ def _render_markdown(text: str) -> str:
 
 
 def _is_kit_page(content: bytes) -> bool:
-    """Recognize a kit page of any release by a line from its template."""
+    """Recognize a kit page by a line from its template."""
     signatures = (
         b"body { font: 16px/1.45 system-ui, sans-serif; max-width: 52em; margin: 2em auto; padding: 0 1em }",
         b"/* Always light: projectors wash out dark slides, and the pictures have a white background. */",

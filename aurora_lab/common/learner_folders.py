@@ -12,7 +12,7 @@ HOME_FOLDER_NAME = "region"
 TEACHER_USER = "teacher"
 """The JupyterHub user who isn't a learner."""
 TEACHERS_COPY = re.compile(r"\.teacher(-\d+)?\.ipynb$")
-"""The name of a teacher's copy, which earlier releases left among a learner's notebooks."""
+"""The name of a teacher's copy. Among a learner's notebooks, it doesn't count as their work."""
 TYPED_NAME_FILE = "name.txt"
 """In a learner's folder: the name as typed, which JupyterHub converts to lowercase."""
 

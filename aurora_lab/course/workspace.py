@@ -32,7 +32,7 @@ MAX_ENTRIES = 5000
 """How many files and folders are searched for notebooks, from the top down."""
 
 MANIFEST_VERSION = 1
-"""The manifest's format version. Every release so far has written version 1."""
+"""The manifest's format version."""
 _CELL_HASHES: dict[str, str] = {}
 """By the hash of the whole file. A start hashes each lesson three times."""
 

@@ -12,13 +12,16 @@ from xml.etree import ElementTree
 
 from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.common.xml_text import strip_invalid_xml
-from aurora_lab.course.checking.verdicts import CHECK_CRASHED, REGION_GONE, TOO_SLOW
 from aurora_lab.grader.counting import CountRule, format_breakdown, is_counted
 from aurora_lab.grader.grade import Result
 from aurora_lab.grader.lesson_info import describe_name_mismatch, extra_exercise_ids
 
 JUNIT_SUITES_NAME = "aurora-lab grade"
 OPTIONAL_FIELDS = (
+    "student",
+    "student_id",
+    "handed_in",
+    "digest",
     "content",
     "late",
     "graded",
@@ -36,12 +39,7 @@ OPTIONAL_FIELDS = (
     "pending_lesson",
     "predictions",
 )
-"""Fields of a submission that are missing in reports of earlier releases."""
-ENVIRONMENT_DEPENDENT_VERDICTS = (REGION_GONE, "database-refused")
-"""Verdicts that may be wrong in reports of earlier releases.
-
-In those releases, the teacher's own environment variables, such as PGOPTIONS, could cause them.
-"""
+"""The fields of a submission that are stored under their own names, and have defaults."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,7 +52,7 @@ class Attempt:
     exercises: dict[str, int]
     """Points by the exercise's id."""
     content: str = ""
-    """A hash of the file. Empty in reports of earlier releases."""
+    """A hash of the file. Empty if unknown."""
     late: bool = False
     """Whether the learning platform marked it as late."""
     graded: str = ""
@@ -242,10 +240,6 @@ class Submission:
             "extras": {"points": self.points - core.points, "of": self.max_points - core.max_points},
             "mismatch": self.mismatch_warning,
             "trouble": self.trouble,
-            "student": self.student,
-            "student_id": self.student_id,
-            "handed_in": self.handed_in,
-            "digest": self.digest,
             "earlier": [asdict(attempt) for attempt in self.earlier],
             **{name: getattr(self, name) for name in OPTIONAL_FIELDS},
             "exercises": [
@@ -265,27 +259,26 @@ def exercise_title(result: Result) -> str:
 
 
 def submission_from_dict(stored: dict[str, Any]) -> Submission:
-    """Parse the output of `as_dict`, also from earlier releases. Raise KeyError, TypeError or ValueError."""
+    """Parse the output of `as_dict`. Raise KeyError, TypeError or ValueError."""
     core = _read_core(stored["lesson"], stored["exercises"])
     results = [
         Result(
-            **dict[str, Any](_upgrade_result_fields(item), core=core),
+            **{name: value for name, value in item.items() if name not in ("cells", "extra", "counted")},
+            cells=tuple(item["cells"]),
+            core=core,
             notebook=stored["notebook"],
             lesson=stored["lesson"],
             kind="exercise",
         )
         for item in stored["exercises"]
     ]
-    # Earlier releases stored the platform only as the start of the feedback's path.
-    stored = {"platform": stored.get("feedback", "").partition("/")[0], **stored}
-    names = ("student", "student_id", "handed_in", "digest", *OPTIONAL_FIELDS)
     submission = Submission(
         stored["notebook"],
         stored["sandbox"],
         results,
         stored["trouble"],
-        earlier=[Attempt(**{"core": core, **attempt}) for attempt in stored.get("earlier", ())],
-        **{name: stored[name] for name in names if name in stored},
+        earlier=[Attempt(**{"core": core, **attempt}) for attempt in stored["earlier"]],
+        **{name: stored[name] for name in OPTIONAL_FIELDS if name in stored},
     )
     return submission.as_ungraded() if any(result.error for result in results) else submission
 
@@ -297,18 +290,6 @@ def _read_core(lesson: str, exercises: Sequence[dict[str, Any]]) -> tuple[str, .
         item["exercise"] for item in exercises if item["exercise"] not in extra_exercise_ids(lesson)
     )
     return () if core == current else core
-
-
-def _upgrade_result_fields(stored: dict[str, Any]) -> dict[str, Any]:
-    """Return the fields of a stored result, adding those that its release didn't write."""
-    # Earlier releases stopped a check after one second, however busy the machine was.
-    fields = {"in_doubt": stored["name"] == TOO_SLOW, **stored, "cells": tuple(stored["cells"])}
-    fields.pop("extra", None)  # derived from the core
-    fields.pop("counted", None)  # derived from the assignment
-    if "error" not in stored:  # earlier releases also stored a crashed check as 0 points
-        fields["error"] = stored["seen"] if stored["name"] == CHECK_CRASHED else ""
-        fields["in_doubt"] |= stored["name"] in ENVIRONMENT_DEPENDENT_VERDICTS
-    return fields
 
 
 def write_reports(folder: Path, submissions: Sequence[Submission]) -> None:

@@ -20,7 +20,7 @@ _USERADD_LOCK = threading.Lock()
 def ensure_account(home: Path) -> pwd.struct_passwd:
     """Return the user who owns `home`, and create either if it is missing. Raises OSError.
 
-    The learner must have no processes. A home of an earlier release, or of a removed account, is taken over.
+    The learner must have no processes. A home that has another owner is taken over.
     """
     name = ACCOUNT_PREFIX + hashlib.sha256(bytes(home)).hexdigest()[:12]
     with _USERADD_LOCK:

@@ -86,7 +86,7 @@ class ClassAuthenticator(SharedPasswordAuthenticator):  # type: ignore[misc]
         await asyncio.sleep(max(backlog - FREE_GUESSES, 0))
 
     def _has_cookie(self, handler: Any, cookie: str) -> bool:
-        """Release beaa3c71 signed it with the hub's secret, which a new installation of the Helm chart replaces."""
+        """Accept the class's secret and the hub's. A new installation of the Helm chart replaces the hub's."""
         keys = (read_cookie_secret(Path(self.folder)), handler.settings["cookie_secret"])
         return any(decode_signed_value(key, cookie, handler.get_cookie(cookie), COOKIE_DAYS) for key in keys)
 
@@ -105,7 +105,7 @@ class ClassAuthenticator(SharedPasswordAuthenticator):  # type: ignore[misc]
     def _claim(self, handler: Any, typed_name: str, account: Path) -> None:
         """Reserve a new name, or raise HTTPError. It doesn't await, so two sign-ins can't both succeed."""
         name = self.normalize_username(typed_name)
-        # An account of an earlier release may have no folder. One that an administrator has added has no activity.
+        # A used account may have no folder. One that an administrator has added has no activity.
         is_used = getattr(handler.find_user(name), "last_activity", None)
         is_valid = name[:1].isalnum() and name.isprintable() and len(name) <= MAX_NAME_LENGTH
         if not is_used and (not is_valid or {"/", "\\"} & set(name)):

@@ -37,7 +37,7 @@ def count_lessons(home: Home, catalog: Catalog) -> dict[CatalogEntry, LessonCoun
         solved = [
             name for name in lesson.unsolved(filled_in) if name in logged or "passed" in entries.get(name, ())
         ]
-        if solved or filled_in or any(entry.keys() - {"evidence", "filled_in"} for entry in entries.values()):
+        if solved or filled_in or any(entry.keys() - {"evidence"} for entry in entries.values()):
             core_solved = len(set(solved) - lesson.optional_exercises)
             is_done = bool(lesson.exercises) and not lesson.unsolved_required([*solved, *filled_in])
             counts[lesson] = LessonCounts(tuple(solved), core_solved, tuple(filled_in), is_done)

@@ -72,7 +72,6 @@ def enter_workshop_folder() -> Path:
     folder = Path(os.environ.get("WORKSHOP_FOLDER") or default).expanduser().absolute()
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     os.chdir(folder)
-    # With earlier releases, any learner could write here.
     if links := run_tool("find", ".", "-path", "./learners/*", "-prune", "-o", "-type", "l", "-print"):
         sys.exit(f"The hub runs as root, and follows no symbolic links in {folder}. Remove these:\n{links}")
     if JupyterHub.initialized() and migrate_shared_user_folder(folder):

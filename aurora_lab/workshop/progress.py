@@ -58,10 +58,10 @@ class Attempts:
     """The mistake's name; empty if there was none."""
     prediction: str
     last_attempt_at: str = ""
-    """The time of the last attempt. It is empty in the records of earlier releases."""
+    """The time of the last attempt."""
     hints: int = 0
     last_seen: str = ""
-    """What the last failed check saw. It is empty in the records of earlier releases."""
+    """What the last failed check saw."""
     is_filled_in: bool = False
 
     @property
@@ -375,15 +375,7 @@ def _read_attempt_times(home: Home) -> tuple[float, ...]:
 
 
 def _parse_attempts(entry: Document) -> Attempts:
-    mistakes = entry.get("mistakes")
-    last = entry.get("last")
-    if not isinstance(last, dict):  # earlier releases stored only a count for each mistake
-        most_common = (
-            max(mistakes, key=lambda name: _to_count(mistakes[name]))
-            if isinstance(mistakes, dict) and mistakes
-            else ""
-        )
-        last = {"mistake": most_common}
+    last = entry["last"] if isinstance(entry.get("last"), dict) else {}
     return Attempts(
         "passed" in entry,
         _to_count(entry.get("tries")),

@@ -302,7 +302,7 @@ async def start(folder: Path, prefix: str) -> Application:
 def create_application(folder: Path, prefix: str) -> Application:
     store = ClassStore(folder, read_catalog(find_places().lessons))
     with suppress(OSError):  # With a full disk, the next start tries again.
-        store.import_homes(folder / "learners")
+        store.migrate_reports(folder / "learners")
     teachers_routes = {
         "(|room)": PageHandler,
         "setup": SetupHandler,

@@ -140,7 +140,7 @@ class ClassStore:
             self._teachers, self._deleted = teachers, deleted
             self._save()
 
-    def import_homes(self, learners: Path) -> None:
+    def migrate_reports(self, learners: Path) -> None:
         """Copy the work that earlier releases didn't report, or reported under the name of a renamed notebook."""
         for name, home in list_homes(learners.resolve()).items():
             if not (self.folder / name / HOME_FOLDER_NAME).exists():

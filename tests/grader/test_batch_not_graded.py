@@ -98,7 +98,7 @@ def test_notebook_of_a_retired_edition_is_not_graded_and_keeps_its_earlier_grade
     assert "Then run that notebook, and hand it in." in output
 
 
-def store_as_earlier_release(graded_class: GradedClass, mistake: str) -> None:
+def store_unmigrated(graded_class: GradedClass, mistake: str) -> None:
     (path,) = (graded_class.folder / "class" / "ann").iterdir()
     content, zeros = path.read_bytes(), [replace(each, name=mistake) for each in make_results("00", 0)]
     hashes = {"digest": grading_digest(content, "00"), "content": content_hash(content)}
@@ -112,10 +112,10 @@ def store_as_earlier_release(graded_class: GradedClass, mistake: str) -> None:
 @pytest.mark.parametrize(
     ("mistake", "points"), [(CHECK_CRASHED, "6"), ("database-refused", "6"), ("no-cluster", "0")]
 )
-def test_zeros_cached_by_earlier_release_after_crash_are_regraded(
+def test_migrated_zeros_after_crash_are_regraded(
     graded_class: GradedClass, monkeypatch: pytest.MonkeyPatch, mistake: str, points: str
 ) -> None:
-    store_as_earlier_release(graded_class, mistake)
+    store_unmigrated(graded_class, mistake)
     stub_grade_batch(monkeypatch, SOLVED)
     assert grade(graded_class)[::2] == (0, [points])
     assert not GradeStore(graded_class.folder / "grades").all_submissions()[0].earlier
@@ -124,7 +124,7 @@ def test_zeros_cached_by_earlier_release_after_crash_are_regraded(
 def test_zeros_cached_after_crash_are_withdrawn_when_other_files_are_graded(
     graded_class: GradedClass, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    store_as_earlier_release(graded_class, CHECK_CRASHED)
+    store_unmigrated(graded_class, CHECK_CRASHED)
     write_answered_notebook(graded_class.folder / "more" / "bo", "00", {})
     stub_grade_batch(monkeypatch, SOLVED)
     output = graded_class.grade("--sandbox", "limits", paths=["more"]).output

@@ -13,6 +13,7 @@ from aurora_lab.grader.forked import SharedResources
 from aurora_lab.grader.grade import BatchResult, GradeOptions, GradeTimeoutError, Result
 from aurora_lab.grader.report import Submission, submission_from_dict
 from aurora_lab.grader.submissions.grade_store import GradeStore, grading_digest
+from aurora_lab.grader.submissions.migration import migrate_submission
 from aurora_lab.grader.submissions.roster import Submitter
 from support.fakes.script import patch_imports
 from support.grader.graded_class import make_results
@@ -84,14 +85,14 @@ def test_endless_loop_fails_as_too_slow_without_retry(monkeypatch: pytest.Monkey
     assert (graded.points, graded.results[5].name, retried) == (5, TOO_SLOW, [])
 
 
-def test_timeout_cached_by_earlier_release_is_regraded(tmp_path: Path) -> None:
-    """That release didn't retry, and stored 0 points."""
+def test_migrated_timeout_is_regraded(tmp_path: Path) -> None:
+    """Without `in_doubt`, it was stored as 0 points with no retry."""
     for name, exercises in (("solved", SOLVED), ("stopped", TIMED_OUT)):
         stored = Submission(name, results=exercises, digest=grading_digest(b"", "00")).as_dict()
         for exercise in stored["exercises"]:
             del exercise["in_doubt"]
         grades = GradeStore(tmp_path)
-        grades.add(submission_from_dict(stored))
+        grades.add(submission_from_dict(migrate_submission(stored)))
         grades.save()
     assert GradeStore(tmp_path).find_unchanged("solved", b"", Submitter("")) is not None
     assert GradeStore(tmp_path).find_unchanged("stopped", b"", Submitter("")) is None

@@ -191,10 +191,10 @@ def test_errors_give_the_commands_of_the_manual():
 
 def test_machine_that_cannot_be_checked_gets_no_notebook(dask, tmp_path):
     def run(_function):
-        raise AttributeError("an earlier release")
+        raise AttributeError("another version")
 
     dask.run = run
-    with pytest.raises(DistributedGradingError, match=r"need this version of aurora-lab.*an earlier release"):
+    with pytest.raises(DistributedGradingError, match=r"need this version of aurora-lab.*another version"):
         grade(tmp_path, ["a"])
     assert dask.batches == []
 

@@ -15,6 +15,7 @@ from aurora_lab.grader.report import (
     path_shortener,
     submission_from_dict,
 )
+from aurora_lab.grader.submissions.migration import migrate_submission
 
 NAME = "class/ann/01.ipynb"
 SOLVED = Result(NAME, "01.1 Crash", "01", "exercise", "01.1", True, "", "Crashed.", "", "", 1, 1, ())
@@ -113,19 +114,6 @@ def test_stored_submission_is_read_back_with_its_attempts():
     assert submission_from_dict(stored(submission)) == submission
 
 
-@pytest.mark.parametrize(
-    ("name", "in_doubt"),
-    [("gone", False), ("too-slow", True), ("region-gone", True), ("database-refused", True)],
-)
-def test_report_of_an_earlier_release_gets_defaults_and_doubts_what_it_may_have_got_wrong(name, in_doubt):
-    old_fields = ("item", "exercise", "passed", "seen", "expected", "explanation", "points", "of", "cells")
-    result = {field: stored()["exercises"][-1][field] for field in old_fields} | {"name": name}
-    document = {"notebook": NAME, "lesson": "01", "sandbox": "", "trouble": "", "exercises": [result]}
-    expected = replace(FAILED, name=name, answer="", printed="", in_doubt=in_doubt)
-    assert submission_from_dict(document) == Submission(NAME, results=[expected], earlier=[])
-    assert submission_from_dict(document | {"feedback": "moodle/a/b"}).platform == "moodle"
-
-
 def test_junit_skips_an_optional_exercise_and_explains_a_failure():
     assert format_junit([SUBMISSION, UNGRADED]).splitlines()[1:] == [
         '<testsuites name="aurora-lab grade">',
@@ -195,3 +183,20 @@ def test_path_keeps_as_many_folders_as_make_it_unique():
 )
 def test_names_are_sorted_without_accents_and_stay_apart(names, text):
     assert join_names(names) == text
+
+
+@pytest.mark.parametrize(
+    ("name", "in_doubt"),
+    [("gone", False), ("too-slow", True), ("region-gone", True), ("database-refused", True)],
+)
+def test_migrated_report_gets_defaults_and_doubts_what_it_may_have_got_wrong(name, in_doubt):
+    old_fields = ("item", "exercise", "passed", "seen", "expected", "explanation", "points", "of", "cells")
+    result = {field: stored()["exercises"][-1][field] for field in old_fields} | {"name": name}
+    document = {"notebook": NAME, "lesson": "01", "sandbox": "", "trouble": "", "exercises": [result]}
+    expected = replace(FAILED, name=name, answer="", printed="", in_doubt=in_doubt)
+    assert submission_from_dict(migrate_submission(document)) == Submission(
+        NAME, results=[expected], earlier=[]
+    )
+    assert (
+        submission_from_dict(migrate_submission(document | {"feedback": "moodle/a/b"})).platform == "moodle"
+    )

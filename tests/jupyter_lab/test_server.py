@@ -161,7 +161,7 @@ def test_server_that_started_before_an_update_is_recognized(
     session = JupyterSession(tmp_path, tmp_path)
     (tmp_path / "token").write_text(lab.token)
     assert session.runs_this_release(lab.root)
-    assert not session.runs_this_release(f"{lab.root}/no-such-route")  # as in 06f3f631
+    assert not session.runs_this_release(f"{lab.root}/no-such-route")
     patch_imports(monkeypatch, server, release_version=lambda: "0.1.0+newer")
     assert not session.runs_this_release(lab.root)
 

@@ -54,7 +54,7 @@ def test_each_learner_has_a_limited_container_and_a_volume_of_their_own(load_con
     assert list(bo.volume_binds) == ["aurora-workshop-bo"]
     assert ann.extra_host_config == {"pids_limit": 2000}
     for name in ("ann-marie o'neil", "zoë_1@example.org", "я" * 39):
-        assert ann.escape(name) == DockerSpawner._escape(name), "an earlier release's volume would be lost"
+        assert ann.escape(name) == DockerSpawner._escape(name), "an existing volume would be lost"
     long_names = {ann.escape("я" * 59 + last) for last in "юя"}
     assert [len(f"aurora-workshop-{name}") <= 255 for name in long_names] == [True, True]
     assert (ann.mem_limit, ann.cpu_limit) == (2 * 1024**3, 2)

@@ -1,4 +1,4 @@
-"""Tests how a learner's home, also one of an earlier release, becomes their Unix user's."""
+"""Tests how a learner's home, also one with another owner, becomes their Unix user's."""
 
 import os
 import pwd

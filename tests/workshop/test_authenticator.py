@@ -130,7 +130,7 @@ def test_code_admits_one_new_browser_to_one_account_for_an_hour(hub):
 
 
 @pytest.mark.extended
-def test_account_of_an_earlier_release_needs_a_code_but_an_unused_one_does_not(hub):
+def test_used_account_without_a_folder_needs_a_code_but_an_unused_one_does_not(hub):
     hub.users["_old"] = SimpleNamespace(last_activity=datetime.now(UTC))
     hub.users["listed"] = SimpleNamespace(last_activity=None)
     with pytest.raises(HTTPError, match="taken"):

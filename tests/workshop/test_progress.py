@@ -107,7 +107,7 @@ def test_ten_failures_count_as_stuck_but_idle_after_finishing_does_not(learners:
     assert not read_class_status(learners, "05")[2].is_stuck
 
 
-def test_class_status_reads_record_of_earlier_release(learners: Path) -> None:
+def test_class_status_reads_migrated_record(learners: Path) -> None:
     path = LessonRecord(Home(learners / "cy" / "region"), "05").path
     path.parent.mkdir()
     path.write_text(

@@ -233,7 +233,7 @@ def test_learner_gets_only_the_solutions_that_a_move_has_handed_out(tmp_path, mo
         fetch("ann", "00.4")
 
 
-def test_learners_of_an_earlier_release_are_there_before_they_sign_in_again(service):
+def test_migrated_learners_are_there_before_they_sign_in_again(service):
     old = Learner(service.folder / "learners", "ann")
     old.answer()
     record_typed_name(service.folder / "learners", "Ann")
@@ -414,7 +414,7 @@ def test_counts_tell_core_optional_and_filled_in_exercises_apart(ann, service, r
         if cell.id in ("answer-03-1", "answer-03-4"):
             notebooks.set_checkpoint_answer(cell, notebooks.cell_mark(cell)["exercise"], "solve()")
     path.write_text(notebooks.dumps(notebook))
-    # Release cd228cc9 recorded this for every unsolved exercise before a move's goal.
+    # The record's migration drops `filled_in`.
     LessonRecord(ann.home, "03").path.parent.mkdir(parents=True)
     LessonRecord(ann.home, "03").path.write_text('{"03.5": {"filled_in": true, "tries": 1}}')
     for exercise in ("03.1", "03.2", "03.3", "03.8"):

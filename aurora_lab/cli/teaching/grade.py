@@ -48,6 +48,7 @@ from aurora_lab.grader.submissions.grade_store import GradeStore, GradeStoreErro
 from aurora_lab.grader.submissions.gradebook_columns import assign_columns, with_joint_lessons
 from aurora_lab.grader.submissions.learners import LearnerIndex
 from aurora_lab.grader.submissions.matching import describe_matches
+from aurora_lab.grader.submissions.migration import WITHDRAWN_NOTE
 from aurora_lab.grader.submissions.mismatches import merged_attempt_warnings, wrong_lesson_warnings
 from aurora_lab.grader.submissions.proposal import choose_lessons
 from aurora_lab.grader.submissions.report_folder import validate_report_folder
@@ -466,8 +467,7 @@ def _report_suspicious_files(
 def _withdrawn_grade_notes(grades: GradeStore, current: set[str]) -> list[str]:
     """Return a note for each earlier submission whose grade was withdrawn because a check had crashed."""
     return [
-        f"{item.name} no longer has a grade, because an earlier release counted a crashed check as 0 points. "
-        "Grade it again."
+        f"{item.name} {WITHDRAWN_NOTE} Grade it again."
         for item in grades.all_submissions()
         if item.partial and item.name not in current
     ]

@@ -10,8 +10,9 @@ from aurora_lab.cli.errors import CommandError
 from aurora_lab.grader.counting import parse_count
 from aurora_lab.grader.lesson_info import lesson_titles
 from aurora_lab.grader.report import Submission
-from aurora_lab.grader.submissions.assignments import INHERITED, THIS_RUN, Assignment
+from aurora_lab.grader.submissions.assignments import THIS_RUN, Assignment
 from aurora_lab.grader.submissions.column_maxima import parse_points
+from aurora_lab.grader.submissions.migration import INHERITED
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,7 +25,6 @@ class PassMark:
     def format_shortfall(self, submission: Submission, assignment: Assignment) -> str:
         """Return a message if the submission is below the pass mark, or an empty string."""
         counted = submission.only_counted
-        # For compatibility: earlier releases compared a percentage with the core, and points with all exercises.
         if self.is_percentage and assignment.count == INHERITED:
             counted = submission.without_extras
         elif not self.is_percentage and not assignment.count and self.value > counted.max_points:

@@ -21,7 +21,7 @@ def archive_path(folder: Path, lesson: str) -> Path:
 
 
 def list_archive_files(folder: Path, lesson: str) -> list[Path]:
-    """Include the archives that somebody has kept from a merge, and the folders of releases up to 5f119cef."""
+    """Include the archives that somebody has kept from a merge, and editions that are folders of notebooks."""
     editions = folder / EDITIONS_FOLDER
     return sorted([*editions.glob(f"{lesson}*.tar.xz"), *editions.glob(f"*/{lesson}_*")])
 

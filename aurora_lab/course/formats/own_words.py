@@ -5,8 +5,8 @@ each learner, a word and one of its alternatives are swapped everywhere: in the 
 grader makes the same swaps, so it runs the variant that the learner got.
 
 Each learner has a key, which selects the words. It ends with the learner's number in the class. That number gives each
-learner a different *main name*, which replaces one chosen word of the lesson (see `WordTable`). Courses handed out by
-earlier releases have keys without a number, which select all words at random.
+learner a different *main name*, which replaces one chosen word of the lesson (see `WordTable`). A key without a
+number selects all words at random.
 """
 
 import hmac

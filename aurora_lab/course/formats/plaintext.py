@@ -85,7 +85,7 @@ def _parse_marker(line: str) -> dict[str, str]:
     for role, marker in MARKER_BY_ROLE.items():
         if (exercise := values.get(marker)) is not None:
             return {"role": role, "id": f"{role}-{exercise.replace('.', '-')}", "exercise": exercise}
-    if REAL_AWS in line:  # Files of earlier releases have no id for it.
+    if REAL_AWS in line:  # Its id is optional.
         return {"role": REAL_AWS, "id": values.get(GIVEN, REAL_AWS)}
     return {"role": GIVEN, "id": values[GIVEN]} if values.get(GIVEN) else {}
 

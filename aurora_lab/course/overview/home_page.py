@@ -98,7 +98,7 @@ def write_home_page(home: Home, paths: CoursePaths, folder: Path) -> tuple[str, 
 
 
 def _is_home_page(content: bytes) -> bool:
-    """Recognize a home page of any release by its last line, or by its title and its links to notebooks."""
+    """Recognize a home page by its last line, or by its title and its links to notebooks."""
     titles = (
         rb"# (Your lessons|Learn Amazon Aurora, hands on|You've (completed|reached the end of) your path)\n"
     )

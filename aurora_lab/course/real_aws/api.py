@@ -431,7 +431,7 @@ class RealAws:
         other_profiles = [name for name in self._session.available_profiles if name != self.profile]
         if other_profiles and not (to_delete or self._on_lab or self._is_profile_explicit):
             # Suggest the other profiles. The cells always name a profile, but there is no record of it here if they
-            # ran on another computer or with an earlier release.
+            # ran on another computer.
             command = format_teardown_command(
                 lesson, other_profiles[0] if len(other_profiles) == 1 else "PROFILE", None
             )

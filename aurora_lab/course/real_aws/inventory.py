@@ -45,7 +45,7 @@ class Inventory:
     others: tuple[Resource, ...] = ()
     """Resources that are tagged with another owner."""
     unowned: tuple[Resource, ...] = ()
-    """Resources without an owner tag (from an earlier release), or whose tag names only a shared role."""
+    """Resources without an owner tag, or whose tag names only a shared role."""
     warnings: tuple[str, ...] = ()
     """A message for each part of the account that couldn't be searched."""
     is_incomplete: bool = False

@@ -18,6 +18,7 @@ from aurora_lab.common.changes import Change
 from aurora_lab.common.home import Home
 from aurora_lab.common.json_text import parse_json_object
 from aurora_lab.common.type_aliases import Document
+from aurora_lab.course.records.migration import migrate_entry
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 
 MAX_EVIDENCE_BYTES = 64_000
@@ -73,15 +74,14 @@ class LessonRecord:
         return self.entries().get(exercise, {})
 
     def entries(self) -> dict[str, Document]:
-        return {name: entry for name, entry in self._read().items() if isinstance(entry, dict)}
+        return {name: migrate_entry(entry) for name, entry in self._read().items() if isinstance(entry, dict)}
 
     def has_activity(self) -> bool:
         """Return whether the learner has worked on the lesson.
 
-        What a checkpoint records doesn't count, because the learner hasn't done anything. Earlier releases
-        also recorded `filled_in`.
+        What a checkpoint records doesn't count, because the learner hasn't done anything.
         """
-        return any(entry.keys() - {"evidence", "filled_in"} for entry in self.entries().values())
+        return any(entry.keys() - {"evidence"} for entry in self.entries().values())
 
     def record_prediction(self, exercise: str, letter: str) -> str:
         """Record a prediction unless there already is one. Return the one that counts."""

@@ -6,8 +6,8 @@
     05 begun anew 2026-03-20T05:06:07.000Z    the lesson was reset, so its earlier lines no longer count
     path half-day chosen 2026-03-21T05:06:07.000Z
 
-The file is append-only, so two programs can write at once without losing anything. Unrecognized lines are ignored,
-which is also how earlier releases treat review lines. A power cut may leave half a line or NUL bytes. Text appended
+The file is append-only, so two programs can write at once without losing anything. Unrecognized lines are ignored.
+A power cut may leave half a line or NUL bytes. Text appended
 after them is still read.
 """
 

@@ -67,7 +67,6 @@ def read_journal(home: Home, lesson: str) -> list[CellRun]:
     """Return the runs in order. The journal is a cache, so an unreadable one is empty."""
     try:
         runs = json.loads(journal_path(home, lesson).read_bytes())
-        # Earlier releases wrote other fields, too.
         return [CellRun(**{name: run[name] for name in run.keys() & CellRun.__slots__}) for run in runs]
     except OSError, ValueError, TypeError, AttributeError:
         return []

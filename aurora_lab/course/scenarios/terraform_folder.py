@@ -11,7 +11,7 @@ UNMARKED_MAIN_TF = b"""
 terraform { required_providers { aws = { source = "hashicorp/aws", version = "6.46.0" } } }
 provider "aws" { default_tags { tags = { ManagedBy = "terraform" } } }
 """
-"""Releases up to ca812e08 left no marker, but this `main.tf`."""
+"""A folder with this `main.tf` is the lesson's, even without the marker."""
 
 
 class ForeignFolderError(WithoutTraceback, Exception):

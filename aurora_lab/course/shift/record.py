@@ -15,9 +15,8 @@ from pathlib import Path
 from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.common.home import Home
 from aurora_lab.course.shift.incidents import CAUSES, INCIDENTS_BY_NAME
-from aurora_lab.course.shift.shop import CLUSTER, DATABASE, PROGRAMS
+from aurora_lab.course.shift.shop import PROGRAMS
 from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.testing.cluster import Login, ProgramCluster
 
 # Used where a lesson's number and title are expected, as in gradebooks.
 SHIFT_LESSON_NUMBER = "99"
@@ -74,7 +73,7 @@ class ShiftRecord:
     earned: int = 0
     expected: int = 0
     income: list[list[int]] = field(default_factory=list)
-    """The actual and expected income of each interval. Empty in the records of earlier releases."""
+    """The actual and expected income of each interval."""
     step: float = 60.0
     """The length of an interval in seconds. It is less than a minute in a short shift."""
     closed: str = ""
@@ -123,22 +122,10 @@ def parse_shift(text: str) -> ShiftRecord:
 
 
 def require_last_shift(home: Home) -> ShiftRecord:
-    """Return the last shift, even if an earlier release stored it. Raise RegionError if there was none."""
-    try:
-        return load_recent_shift(home) or _load_legacy_shift(
-            ProgramCluster(home, CLUSTER, Login("", "", DATABASE))
-        )
-    except LookupError as error:
-        raise RegionError(NO_SHIFT_MESSAGE) from error
-
-
-def _load_legacy_shift(cluster: ProgramCluster) -> ShiftRecord:
-    """Read a shift from the cluster's database, where earlier releases stored it. Raises LookupError, RegionError."""
-    writer = cluster.writer_and_readers()[0]
-    if cluster.execute_as_admin(writer, "select to_regclass('on_call.records') is null") == [[True]]:
-        raise LookupError(CLUSTER)
-    query = "select record::text from on_call.records order by at desc limit 1"
-    return parse_shift(cluster.execute_as_admin(writer, query)[0][0])
+    """Raise RegionError if there was none."""
+    if (shift := load_recent_shift(home)) is None:
+        raise RegionError(NO_SHIFT_MESSAGE)
+    return shift
 
 
 def income_sparkline(income: Sequence[Sequence[int]]) -> str:

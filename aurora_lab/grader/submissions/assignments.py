@@ -10,6 +10,7 @@ from datetime import datetime
 from pathlib import Path
 
 from aurora_lab.common.atomic_write import write_atomically
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.grader.counting import (
     ALL,
     CORE,
@@ -20,14 +21,18 @@ from aurora_lab.grader.counting import (
     sum_counted,
 )
 from aurora_lab.grader.lesson_info import max_points_by_exercise
+from aurora_lab.grader.submissions.migration import (
+    INHERITED,
+    INHERITED_NOTE,
+    MAXIMA_FILE,
+    inherit_assignments,
+    migrate_assignments,
+)
 
 ASSIGNMENTS_FILE = "assignments.json"
 FORMAT_VERSION = 2
-OLD_MAXIMA_FILE = "maxima.json"
 BEST_ATTEMPT = "best"
 LAST_ATTEMPT = "last"
-INHERITED = "inherited"
-"""The count in a report folder of an earlier release, in which every exercise counted."""
 THIS_RUN = ""
 """Stands for the lesson in an option that names none, such as `--column Homework`."""
 
@@ -110,10 +115,7 @@ class Assignment:
         notes = []
         exercises = ", ".join(self.counted)
         if self.count == INHERITED:
-            notes.append(
-                "Every exercise counts, optional ones included, because this report folder is from an earlier release. "
-                f"To change that, add --count {CORE}."
-            )
+            notes.append(f"{INHERITED_NOTE} To change that, add --count {CORE}.")
         elif self.counted == resolve_count(ALL, self.lesson):
             notes += ["Every exercise counts."] if self.count else []
         elif self.counted == resolve_count(CORE, self.lesson):
@@ -149,22 +151,22 @@ class Assignments:
     def __init__(self, folder: Path | None = None, inherited_lessons: Collection[str] = ()) -> None:
         """Load the assignments stored in `folder`. Raise AssignmentError.
 
-        `inherited_lessons` are those that an earlier release has graded there.
+        `inherited_lessons` are those that have grades there, but no assignment.
         """
         self._folder = folder
         self._default_count = ""
         self._by_lesson: dict[str, Assignment] = {}
         self.accepts_unclear_rows = False
-        """Whether to accept ambiguous adjustments, so that a folder from an earlier release keeps its marks."""
+        """Whether to accept ambiguous adjustments. Only a migrated folder does."""
         if folder is None:
             return
         path = folder / ASSIGNMENTS_FILE
         try:
             if path.exists():
-                self._load(path)
+                self._load(json.loads(path.read_bytes()), path)
             elif inherited_lessons:
-                path = folder / OLD_MAXIMA_FILE
-                self._migrate(inherited_lessons, path)
+                path = folder / MAXIMA_FILE
+                self._load(inherit_assignments(path, inherited_lessons), path)
         except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
             raise AssignmentError(
                 f"{path} cannot be read ({type(error).__name__}: {error}). Restore it, or remove it and give each "
@@ -259,22 +261,11 @@ class Assignments:
             self._folder.mkdir(parents=True, exist_ok=True)
             write_atomically(self._folder / ASSIGNMENTS_FILE, json.dumps(stored, indent=1) + "\n")
 
-    def _load(self, path: Path) -> None:
-        stored = json.loads(path.read_bytes())
+    def _load(self, stored: Document, path: Path) -> None:
         if stored["version"] > FORMAT_VERSION:
             raise AssignmentError(f"{path} was written by a newer release. Update aurora-lab.")
         self._default_count = stored["default_count"]
-        self.accepts_unclear_rows = stored.get("accepts_unclear_rows", True)
+        self.accepts_unclear_rows = migrate_assignments(stored)["accepts_unclear_rows"]
         for fields in stored["assignments"]:
             marks = {name: Mark(**mark) for name, mark in fields["marks"].items()}
             self._by_lesson[fields["lesson"]] = Assignment(**{**fields, "marks": marks})
-
-    def _migrate(self, lessons: Collection[str], maxima_file: Path) -> None:
-        """Adopt a folder of ca812e08 or earlier, which stored no assignments, and `--out-of` in a file of its own."""
-        self._default_count = INHERITED
-        self.accepts_unclear_rows = True
-        for lesson in lessons:
-            self.add(lesson)
-        if maxima_file.exists():
-            for lesson, maximum in json.loads(maxima_file.read_bytes()).items():
-                self.add(lesson).out_of = float(maximum)

@@ -37,7 +37,7 @@ pre {{ white-space: pre-wrap; overflow-wrap: anywhere; font-size: 14px }}
 """
 GENERATOR_TAG = '<meta name="generator" content="aurora-lab grade">'
 PAGE_START = PAGE_TEMPLATE.partition("{mark}")[0]
-"""Identifies the pages of release e6aeac2, which begin like current pages but lack GENERATOR_TAG."""
+"""Identifies the grader's pages, which a run may overwrite."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,6 +18,7 @@ from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.emulator.controlplane.release import release_version
 from aurora_lab.grader.grade import GradeOptions
 from aurora_lab.grader.report import Attempt, Submission, submission_from_dict, write_reports
+from aurora_lab.grader.submissions.migration import find_inherited_lessons, migrate_submission
 from aurora_lab.grader.submissions.roster import Submitter
 
 GRADES_FILE = "grades.json"
@@ -80,15 +81,15 @@ class GradeStore:
         self._paths_by_learner: defaultdict[tuple[str, str], set[str]] = defaultdict(set)
         """Keyed by the learner's name and id."""
         self.inherited_lessons: set[str] = set()
-        """The lessons that a release without assignments has graded."""
+        """The lessons that have grades from before the folder had assignments."""
         if folder is None or not (folder / GRADES_FILE).exists():
             return
         self._is_saved = True
         try:
             stored = json.loads((folder / GRADES_FILE).read_text(encoding="utf-8"))
-            for submission in map(submission_from_dict, stored):
+            for submission in map(submission_from_dict, map(migrate_submission, stored)):
                 self._put(submission.place or self._relative_path(submission.name), submission)
-            self.inherited_lessons = {item["lesson"] for item in stored if "counted" not in item} - {""}
+            self.inherited_lessons = find_inherited_lessons(stored)
         except (OSError, ValueError, KeyError, TypeError) as error:
             raise GradeStoreError(
                 f"The stored grades in {folder / GRADES_FILE} cannot be read ({type(error).__name__}: {error}). "
@@ -234,7 +235,7 @@ def _owner_and_lesson(submission: Submission) -> Hashable:
 def is_same_file(first: Attempt, second: Attempt) -> bool:
     """Return whether two attempts of a learner are the same file, submitted once.
 
-    Earlier releases stored no content hash, so their attempts are compared by time.
+    Attempts without a content hash are compared by time.
     """
     if first.sequence and second.sequence and first.sequence != second.sequence:
         return False

@@ -19,11 +19,12 @@ from aurora_lab.grader.counting import format_points, is_counted
 from aurora_lab.grader.lesson_info import extra_exercise_ids
 from aurora_lab.grader.report import join_names
 from aurora_lab.grader.submissions.adjustments import ADJUSTMENTS_FILE, EARNED_WORD, Adjustments
-from aurora_lab.grader.submissions.assignments import INHERITED, Assignment, Assignments, Mark
+from aurora_lab.grader.submissions.assignments import Assignment, Assignments, Mark
 from aurora_lab.grader.submissions.column_maxima import parse_points
 from aurora_lab.grader.submissions.column_roles import is_keyword
 from aurora_lab.grader.submissions.csv_tables import escape_formula, write_csv
 from aurora_lab.grader.submissions.gradebook_columns import find_column
+from aurora_lab.grader.submissions.migration import INHERITED
 from aurora_lab.grader.submissions.roster import Roster
 from aurora_lab.grader.submissions.scoring import AssignmentGrade, FinalGrade, sum_grades
 
@@ -144,7 +145,7 @@ class _Gradebook:
         for row in self._roster.maxima_rows:
             if not self._roster.cell(row, column) and grades:
                 self._set_cell(row, target, assignment.maximum or max(grade.of for grade in grades.values()))
-        # e6aeac2 didn't record its marks, so it may have entered the mark of any attempt.
+        # Without a record of the entered marks, the grader may have entered that of any attempt.
         is_unrecorded = assignment.count == INHERITED and assignment.lesson not in self.entered
         assignment.marks = {}
         notes: Notes = defaultdict(dict)

@@ -46,7 +46,7 @@ def validate_report_folder(folder: Path, roster: Path | None, other_inputs: Iter
 
 
 def _is_report_folder(folder: Path) -> bool:
-    """Recognize a report folder of any release. Check grades.xml too, since GRADES_FILE may have been deleted."""
+    """Check grades.xml too, since GRADES_FILE may have been deleted."""
     junit = folder / "grades.xml"
     return (folder / GRADES_FILE).exists() or (
         junit.is_file() and f'name="{JUNIT_SUITES_NAME}"'.encode() in junit.read_bytes()

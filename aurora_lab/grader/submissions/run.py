@@ -125,7 +125,7 @@ def prepare_run(
         roster.detect_platform_ids([*submitters, *map(submitter_of, store.all_submissions())])
         for number, (file, submitter) in enumerate(zip(collected.files, submitters, strict=True)):
             previous = None if submitter.name else store.find_previous(file.name)
-            # Grades of earlier releases may have a folder such as `late/` as their learner.
+            # A folder such as `late/` is no learner, even if stored grades say so.
             if previous and CATEGORY_FOLDER_PATTERN.fullmatch(previous.student):
                 previous = None
             person = submitter_of(previous) if previous else submitter
@@ -170,7 +170,7 @@ def assign_files(run: PreparedRun, lessons: set[str], store: GradeStore, assignm
             submission = replace(submission, contains=submission.assignment, assignment=lesson).as_reported()
             item.copy = None
             item.is_surplus = item.learner in have_assignment
-            # A platform's download is for one assignment, even if an earlier release graded other lessons in it.
+            # A platform's download is for one assignment, even if other lessons in it have grades.
             item.is_graded_elsewhere = (
                 previous is not None
                 and (previous.content, earlier_lesson) == (submission.content, submission.contains)

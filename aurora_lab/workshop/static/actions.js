@@ -76,7 +76,7 @@ export async function readmit(name) {
   return `${name} can sign in once within an hour, with this code as the password: ${code}`;
 }
 
-/** For somebody who isn't on the dashboard, such as a learner of an earlier release. */
+/** For somebody who isn't on the dashboard. */
 export async function readmitByName() {
   setText("question-text", "");
   if (!(await ask("Let someone back in", "Create a code", "name-field"))) return "";

@@ -49,7 +49,7 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> FakeClock:
 
 @pytest.fixture
 def shared_account() -> FakeAccount:
-    """An account in which Ada and Bob each have a cluster. A third one, from an earlier release, has no owner tag."""
+    """An account in which Ada and Bob each have a cluster. A third one has no owner tag."""
     account = FakeAccount()
     account.home.add_cluster("aurora-lab-05", ADA)
     account.home.add_cluster("bobs", BOB, "08")
@@ -77,7 +77,7 @@ def test_first_call_lists_and_second_removes_own_resources(shared_account: FakeA
 
 
 def test_every_tag_that_this_computer_has_recorded_stays_its_users(monkeypatch: pytest.MonkeyPatch) -> None:
-    """An earlier release tagged each lesson with the host name of the day."""
+    """Each lesson is tagged with the host name of the day."""
     account, arn = FakeAccount(), f"{ROLE}/AccountFullAccessRole/0a1b"
     for lesson in ("03", "05", "08"):
         monkeypatch.setattr("platform.node", lambda lesson=lesson: f"host-{lesson}")

@@ -60,7 +60,7 @@ def test_record_pass_works_after_truncated_last_line(progress: ProgressLog, part
     progress.record_pass("00.3")
     assert {"00.1", "00.3"} <= set(progress.solved_exercises())
     assert progress.path.read_text().startswith(head + partial_line.rstrip("\r\n"))
-    # Earlier releases appended to the truncated line.
+    # Text follows the truncated line directly.
     progress.path.write_text(f"{head}{partial_line}00.3 passed 2026-12-22T05:00:00.000Z\n", newline="")
     assert {"00.1", "00.3"} <= set(progress.solved_exercises())
 

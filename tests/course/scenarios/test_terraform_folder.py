@@ -21,7 +21,7 @@ def test_claimed_folder_stays_the_lessons_whatever_is_written_there(tmp_path):
     assert (folder / "main.tf").read_text() == "edited"
 
 
-def test_folder_of_an_earlier_release_is_recognized(tmp_path):
+def test_folder_without_a_marker_is_recognized(tmp_path):
     cells = read_released("115121be", "21").cells
     (source,) = (cell.source for cell in cells if cell.source.startswith("%%writefile toyshop/main.tf"))
     (tmp_path / "main.tf").write_text(source.partition("\n")[2])

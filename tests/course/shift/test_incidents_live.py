@@ -1,6 +1,5 @@
 """Tests a shift's incidents, remedies and records on a real region."""
 
-import json
 import os
 import subprocess
 import time
@@ -152,24 +151,6 @@ def test_shift_scores_fixed_and_ignored_incidents_and_saves_record(shop: Shop) -
     assert sum(amount for amount, _ in record.income) <= record.earned
     assert "Causes named: **1 of 2**" in render_shift_report(record)
     assert require_last_shift(shop.cluster.home) == record
-
-
-def test_shift_record_of_earlier_release_is_read_from_database(shop: Shop) -> None:
-    old = {
-        "seed": 7,
-        "minutes": 45,
-        "day": "2026-12-22",
-        "planned": 5,
-        "outcomes": [],
-        "earned": 4,
-        "expected": 5,
-    }
-    shop.admin_query(
-        "create schema on_call; create table on_call.records (at timestamptz default now(), record jsonb)"
-    )
-    shop.admin_query("insert into on_call.records (record) values (%s::jsonb)", json.dumps(old))
-    (shop.cluster.home.folder / "course" / "night.json").unlink(missing_ok=True)
-    assert "Income: **$4 of $5**" in render_shift_report(require_last_shift(shop.cluster.home))
 
 
 def test_recreate_cluster_refuses_cluster_without_shift_tag(shop: Shop) -> None:

@@ -5,7 +5,7 @@ import os
 
 import pytest
 
-from aurora_lab.common.home import Home, default_home
+from aurora_lab.common.home import Home
 from aurora_lab.course.shift.record import (
     Outcome,
     ShiftRecord,
@@ -16,7 +16,6 @@ from aurora_lab.course.shift.record import (
     save_shift,
 )
 from aurora_lab.emulator.client.client import RegionError
-from support.fakes.script import in_turn
 
 OLD_OUTCOME = {"name": "report", "program": "refunds", "began": 1, "lasted": 2, "fixed": True}
 OLD_RECORD = {
@@ -43,27 +42,6 @@ SHIFT = ShiftRecord(
 )
 
 
-def add_pizzeria(fakes, *answers):
-    fakes.lab.clusters = [{"id": "pizzeria", "instances": [{"id": "pizzeria-1", "role": "writer"}]}]
-    fakes.lab.answers["sql"] = in_turn(*({"rows": [[value]]} for value in answers))
-
-
-def test_record_of_an_earlier_release_is_read_from_the_writer(fakes):
-    add_pizzeria(fakes, False, json.dumps(OLD_RECORD))
-    assert require_last_shift(Home(default_home())) == SHIFT
-    assert [(request["instance"], request["database"]) for _, request in fakes.changes] == [
-        ("pizzeria-1", "pizza")
-    ] * 2
-
-
-@pytest.mark.parametrize("has_cluster", [True, False])
-def test_home_without_a_record_has_no_shift_to_show(fakes, has_cluster):
-    if has_cluster:
-        add_pizzeria(fakes, True)
-    with pytest.raises(RegionError, match="no shift to show"):
-        require_last_shift(Home(default_home()))
-
-
 @pytest.mark.parametrize(("age", "shift"), [(59, SHIFT), (60, None)])
 def test_only_a_recent_record_is_loaded(fakes, tmp_path, age, shift):
     home = Home(tmp_path)
@@ -85,3 +63,8 @@ def test_sparkline_has_eight_levels_and_a_dot_for_no_income():
 @pytest.mark.parametrize(("earned", "cost"), [(30, 115), (60, 100)])
 def test_income_above_the_expected_does_not_pay_for_an_escalation(earned, cost):
     assert Outcome("report", "refunds", 0, 0, False, earned=earned, expected=45, extra=100).cost == cost
+
+
+def test_home_without_a_record_has_no_shift_to_show(tmp_path):
+    with pytest.raises(RegionError, match="no shift to show"):
+        require_last_shift(Home(tmp_path))

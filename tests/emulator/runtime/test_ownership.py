@@ -54,7 +54,7 @@ def start_python() -> Iterator[Callable[..., subprocess.Popen[str]]]:
 def test_folders_become_orphans_only_when_owner_dies(
     temp_dir: Path, start_python: Callable[..., subprocess.Popen[str]]
 ) -> None:
-    (temp_dir / "aurora-lab-grade-0123abcd").mkdir()  # an earlier release's folder, with no owner in its name
+    (temp_dir / "aurora-lab-grade-0123abcd").mkdir()  # no owner in its name
     owner = start_python(CREATE_FOLDERS_SCRIPT)
     assert owner.stdout is not None
     folders = {Path(owner.stdout.readline().strip()) for _ in range(2)}

@@ -137,7 +137,7 @@ def test_feedback_shows_the_mark_that_an_adjustment_gives(
     assert (note in output) == (points == "5")
 
 
-def test_folder_of_an_earlier_release_keeps_rows_that_are_now_refused(graded_class: GradedClass) -> None:
+def test_migrated_folder_keeps_rows_that_are_now_refused(graded_class: GradedClass) -> None:
     stored = {"version": 1, "default_count": "", "assignments": []}
     (graded_class.folder / "grades" / "assignments.json").write_text(json.dumps(stored))
     for _ in range(2):

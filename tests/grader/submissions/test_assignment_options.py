@@ -61,7 +61,7 @@ def test_option_without_a_clear_lesson_is_refused(tmp_path, options):
         apply(tmp_path, ["91", "92"], **options)
 
 
-def test_folder_of_an_earlier_release_counts_everything_until_the_core_is_chosen(tmp_path):
+def test_migrated_folder_counts_everything_until_the_core_is_chosen(tmp_path):
     (tmp_path / "maxima.json").write_text('{"92": 20}')
     Assignments(tmp_path, ["91"]).save()
     stored = apply(tmp_path, ["91"])

@@ -164,8 +164,8 @@ def test_unattributed_files_with_same_name_get_separate_grades() -> None:
     ]
 
 
-def test_duplicate_attempt_stored_by_earlier_release_is_dropped(tmp_path: Path) -> None:
-    """That release stored a regraded file's old grades as an attempt with the same timestamp."""
+def test_stored_duplicate_attempt_is_dropped(tmp_path: Path) -> None:
+    """A regraded file's old grades are stored as an attempt with the same timestamp."""
     submission = Submission(
         "class/ann/00.ipynb", student="ann", results=make_results("00", 4), handed_in="2026-01-01T10:00:00"
     )

@@ -6,8 +6,9 @@ from aurora_lab.grader import counting
 from aurora_lab.grader.report import Attempt
 from aurora_lab.grader.submissions import gradebook
 from aurora_lab.grader.submissions.adjustments import Adjustments
-from aurora_lab.grader.submissions.assignments import INHERITED, Assignments, Mark
+from aurora_lab.grader.submissions.assignments import Assignments, Mark
 from aurora_lab.grader.submissions.learners import Learner
+from aurora_lab.grader.submissions.migration import INHERITED
 from aurora_lab.grader.submissions.roster import read_roster
 from aurora_lab.grader.submissions.scoring import FinalGrade, PointsChange
 from support.fakes.script import patch_imports

@@ -178,7 +178,7 @@ def test_rows_without_matching_name_and_id_stay_separate_people(tmp_path: Path, 
 
 
 def test_learner_variant_keys_are_stable_across_releases() -> None:
-    """Courses that an earlier release handed out depend on these keys."""
+    """Courses that have been handed out depend on these keys."""
     people = [("Ann Smith", "4711"), ("Müller, Jörg", "")]
     roster = Roster(["Name", "ID"], [list(person) for person in people])
     assert [roster.variant_key(number, "autumn")[:8] for number in (0, 1)] == ["f05cbf94", "e4c73a56"]

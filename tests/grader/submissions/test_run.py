@@ -122,7 +122,7 @@ def test_folder_with_only_first_name_gets_roster_suggestion_and_no_points(graded
     assert "If kim is Kim Park, rename the folder to match the roster." in output
 
 
-def test_learners_merged_by_earlier_release_are_separated(graded_class: GradedClass) -> None:
+def test_learners_stored_under_a_category_folder_are_separated(graded_class: GradedClass) -> None:
     for name, solved in (("ann/00.ipynb", 1), ("late/kim/00.ipynb", 2), ("late/lee/00.ipynb", 3)):
         graded_class.submit(name, solved)
     stored = json.loads(read_report(graded_class, "grades.json"))

@@ -48,7 +48,7 @@ def variant_notebook(folder: Path, lesson: str, key: str) -> Notebook:
 
 
 def unnumbered_variant_notebook(folder: Path, row: int, *, marked: bool = True) -> Notebook:
-    """Return lesson 05 as earlier releases handed it out, with a key that has no learner number."""
+    """Return lesson 05 as it is handed out, with a key that has no learner number."""
     notebook = variant_notebook(folder, "05", roster(40).variant_key(row, SEED))
     notebook.metadata[VARIANT_METADATA_KEY] = True
     if not marked:
@@ -98,7 +98,7 @@ def test_resolve_key_accepts_owner_and_rejects_copied_notebook(tmp_path: Path) -
 
 
 @pytest.mark.parametrize("marked", [True, False])
-def test_resolve_key_supports_unnumbered_keys_of_earlier_releases(tmp_path: Path, marked: bool) -> None:
+def test_resolve_key_supports_unnumbered_keys(tmp_path: Path, marked: bool) -> None:
     variants = class_variants(40)
     for row in range(0, 40, 13):
         notebook = unnumbered_variant_notebook(tmp_path / str(row), row, marked=marked)

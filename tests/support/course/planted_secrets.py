@@ -8,7 +8,7 @@ from support import ROOT
 MARKER = b"a-teachers-" + b"planted-secret"
 COPIED = "aurora_lab checks docker docs lessons solutions .dockerignore .gitignore LICENSE README.md pyproject.toml"
 SECRET_FILES = ("sign_in.py", "secrets.yaml", "values.yaml", "jupyterhub_config.py")
-"""The manual of release beaa3c71 had the passwords go into `values.yaml`."""
+"""A teacher may have put the passwords into `values.yaml`."""
 
 
 def copy_with_secrets(folder: Path) -> Path:

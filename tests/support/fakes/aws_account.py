@@ -24,7 +24,7 @@ DEFAULT_VPC = "vpc-0default"
 
 
 def lesson_tags(learner: str = "", lesson: str = "05") -> list[dict[str, str]]:
-    """Return the tags of a lesson's resources. Without `learner`, return the tags that earlier releases wrote."""
+    """Return the tags of a lesson's resources. Without `learner`, they name no owner."""
     values = {"made-by": "aurora-lab", "lesson": lesson} | ({"learner": learner} if learner else {})
     return [{"Key": key, "Value": value} for key, value in values.items()]
 
