@@ -1,4 +1,4 @@
-"""Kills the migration of a version 1 state file before each of its steps in turn, and prints the number of kills.
+"""Kills the migration of a state file before each of its steps in turn, and prints the number of kills.
 
 Usage: `python -m support.scripts.kill_migration HOME`. A step is an SQL statement or a change to a file. Each kill must
 leave the file as it was. The last one comes before the commit, so the home still needs its migration afterwards.
@@ -18,7 +18,7 @@ from aurora_lab.common.home import Home
 from aurora_lab.emulator.controlplane.migration.state_file import migrate_state
 from aurora_lab.emulator.controlplane.state.identity import load_identity
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import Store
+from aurora_lab.emulator.controlplane.store import SCHEMA_VERSION, Store
 
 FILE_EVENTS = ("open", "os.chmod", "os.rename", "os.remove")
 AT_COMMIT = 3
@@ -49,7 +49,9 @@ def migrate_until(home: Home, steps: int) -> None:
 
 def main(home: Home) -> None:
     original = read_state(home)
-    assert original[0] == (1,)
+    if original[0] == (SCHEMA_VERSION,):
+        print(0)
+        return
     for steps in itertools.count():
         if (pid := os.fork()) == 0:
             migrate_until(home, steps)

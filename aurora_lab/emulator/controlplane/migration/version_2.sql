@@ -1,4 +1,4 @@
--- Converts a state file from version 1, which every release up to cd228cc9 wrote, to version 2.
+-- Converts a state file from version 1, which every release up to cd228cc9 wrote, to version 2 (since aabf118e).
 --
 -- Each statement changes only documents in an old form, so the script leaves a current document as it is.
 

@@ -79,7 +79,10 @@ def patch_vpcs(backend: Any) -> None:
 
     def delete_subnet_with_associations(subnet_id: str) -> Any:
         subnet = delete_subnet(subnet_id)
-        _drop_associations_of_deleted_subnets(backend)
+        for owner in (*backend.route_tables.values(), *backend.network_acls.values()):
+            for association_id, target in list(owner._associations.items()):
+                if getattr(target, "subnet_id", target) == subnet_id:
+                    del owner._associations[association_id]
         return subnet
 
     def delete_vpc_with_default_acl(vpc_id: str) -> Any:
@@ -93,16 +96,6 @@ def patch_vpcs(backend: Any) -> None:
     backend.create_default_vpc = create_default_vpc_with_fixed_ids
     backend.delete_subnet = delete_subnet_with_associations
     backend.delete_vpc = delete_vpc_with_default_acl
-
-
-def _drop_associations_of_deleted_subnets(backend: Any) -> None:
-    subnet_ids = {subnet_id for subnets in backend.subnets.values() for subnet_id in subnets}
-    for owner in (*backend.route_tables.values(), *backend.network_acls.values()):
-        associations = owner._associations
-        for association_id, target in list(associations.items()):
-            target_id = str(getattr(target, "subnet_id", target))
-            if target_id.startswith("subnet-") and target_id not in subnet_ids:
-                del associations[association_id]
 
 
 def patch_regions(backend: Any) -> None:

@@ -78,17 +78,12 @@ def _copy_object(
     if source.multipart:
         copy = backend.get_object(bucket, name)
         algorithm = source.checksum_algorithm
-        _forget_parts(copy)
+        copy.multipart = copy.checksum_algorithm = copy.checksum_value = None
+        for header in UPLOAD_HEADERS:
+            copy.metadata.pop(header, None)
         if algorithm in COMPUTABLE_CHECKSUMS:
             copy.checksum_algorithm = algorithm
             copy.checksum_value = utils.compute_checksum(copy.value, algorithm).decode()
-
-
-def _forget_parts(copy: Any) -> None:
-    """Remove what a copy has taken over from the upload of its source."""
-    copy.multipart = copy.checksum_algorithm = copy.checksum_value = None
-    for header in UPLOAD_HEADERS:
-        copy.metadata.pop(header, None)
 
 
 def _decode_chunks(_response: Any, body: bytes) -> bytes:

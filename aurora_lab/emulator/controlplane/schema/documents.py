@@ -87,15 +87,15 @@ class _RotationFields(TypedDict, total=False):
 class ClusterPrivate(_GlobalField, _RotationFields, total=False):
     """The emulator's private fields of a cluster."""
 
-    writer: str | None
+    writer: Required[str | None]
     """The identifier of the writer instance."""
-    epoch: int
+    epoch: Required[int]
     """Incremented by each failover."""
     failover: Any
     """The record of the failover in progress."""
-    next_order: int
+    next_order: Required[int]
     """The `order` of the next instance: see `InstancePrivate.order`."""
-    master_password: str
+    master_password: Required[str]
     new_password: str
     """A new master password that has not been set yet."""
     master_iam: bool
@@ -172,7 +172,7 @@ class ServerRef(TypedDict):
 class InstancePrivate(_RotationFields, total=False):
     """The emulator's private fields of an instance."""
 
-    port: int
+    port: Required[int]
     restart: bool
     """Whether the server has to be restarted."""
     parameters: dict[str, str]
@@ -421,7 +421,7 @@ class ClusterSnapshot(DBClusterSnapshot):
 class InstanceSnapshotPrivate(SnapshotPrivate, total=False):
     plane: str
     """The id of its instance's replication group."""
-    instance_class: str
+    instance_class: Required[str]
     retention: Required[int]
     """The instance's BackupRetentionPeriod."""
     copy_of: str
