@@ -30,9 +30,13 @@ ENDED_CAUSE = "one previous call resulted in a termination of your transaction"
 EXPIRED_CAUSE = "transaction has been terminated due to an idleness"
 
 
+# A dataclass resolves the lazy imports in its annotations, but not those in an alias.
+type _Session = DataApiSession
+
+
 @dataclass(slots=True)
 class OpenTransaction:
-    session: "DataApiSession"  # noqa: UP037 - a dataclass would resolve the lazy import
+    session: _Session
     arns: tuple[str, str]
     """The ARNs of the cluster and the secret, as the client wrote them."""
     began_at: float = field(default_factory=monotonic)

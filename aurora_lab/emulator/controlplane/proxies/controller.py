@@ -72,6 +72,10 @@ PINNED_LOG_MESSAGE = (
 )
 
 
+# A dataclass resolves the lazy imports in its annotations, but not those in an alias.
+type _PoolConfig = PoolConfig
+
+
 @dataclass(slots=True)
 class CachedTarget:
     """A proxy and its target, as they were when the store's change counter was `store_version`."""
@@ -82,7 +86,7 @@ class CachedTarget:
     instances: list[Instance]
     expires_at: float
     """The monotonic time at which to check the store for changes again."""
-    pool_config: "PoolConfig | None" = None  # noqa: UP037 - a dataclass would resolve the lazy import
+    pool_config: _PoolConfig | None = None
     addresses: dict[bool, Sequence[Address]] = field(default_factory=dict)
     """The addresses of the readers (key True) and of the writers (key False)."""
 
