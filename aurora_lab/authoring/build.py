@@ -37,6 +37,7 @@ from aurora_lab.authoring.outputs import (
     scrub_paths,
     strip_outputs,
 )
+from aurora_lab.common.wording import escape_markdown
 from aurora_lab.course.checkpoints.checkpoint import run_lesson_setup
 from aurora_lab.course.display.cards import Status, build_unchecked_card
 from aurora_lab.course.exercises import Lesson, load_lesson
@@ -164,7 +165,7 @@ def _format_introduction(source: LessonSource) -> str:
         cell.kind == "markdown" and strip_citations(cell.source) != cell.source for cell in source.cells
     )
     paragraphs = (
-        f"# {front_matter.lesson} · {front_matter.title}",
+        f"# {front_matter.lesson} · {escape_markdown(front_matter.title)}",
         f"About {front_matter.minutes} minutes." + (objectives and f" Afterward, you can:\n\n{objectives}"),
         front_matter.when_late and f"Short on time? {front_matter.when_late}",
         CITATION_NOTE if has_citations else "",

@@ -7,23 +7,27 @@ ones. Those are removed from its code, along with the functions and constants th
 import ast
 import re
 import shutil
-from collections.abc import Container, Iterator, Mapping, Sequence
-from functools import cache
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
+from functools import cache, partial
 from itertools import accumulate
 from pathlib import Path
 
+from aurora_lab.common.wording import escape_markdown
 from aurora_lab.course.formats.own_words import WORD_TABLE_FILE, lessons_with_variants, write_lesson_variant
-from aurora_lab.course.places import CourseError, CoursePaths
+from aurora_lab.course.left_out_lessons import mark_left_out
+from aurora_lab.course.places import SHARED_CHECKS_FILE, CourseError, CoursePaths, find_builtin_course
+from aurora_lab.course.workspace import read_builtin_files
+from aurora_lab.emulator.controlplane.release import EXCLUDED_FOLDERS, PACKAGE_DIR
 from aurora_lab.grader.submissions.roster import Roster
 from aurora_lab.grader.submissions.variants import ClassVariants
 
 INCLUDED_PATHS = (
-    "aurora_lab",
     "lessons",
     "checks",
     "docker",
     "docker/workshop/Dockerfile",
     "docs",
+    "docs/learners/glossary.md",
     ".devcontainer",
     ".dockerignore",
     ".github/CONTRIBUTING.md",
@@ -34,15 +38,43 @@ INCLUDED_PATHS = (
     "LICENSE",
 )
 """The paths that learners get, if they exist. The README's links to anything else won't work in the copy."""
+HUB_PATHS = (
+    "solutions",
+    "docker/workshop/compose.yml",
+    "docker/workshop/docker_config.py",
+    "docker/workshop/jupyterhub_config.py",
+    "docker/workshop/values.yaml",
+)
+COURSE_PATHS = {"lessons", "checks", "solutions", "docs/learners/glossary.md"}
+"""Of all these, the paths that another course adds to ours."""
 COMPOSE_SETTINGS = "COMPOSE_FILE=docker/compose.yml\n"
 """The `.env` that `docker compose up` needs. It isn't copied, because an instructor's may hold secrets."""
-IGNORE_INSTRUCTOR_FILES = shutil.ignore_patterns(
-    "__pycache__", ".*_cache", "tests", "grading", "workshop", "conftest.py"
+INSTRUCTOR_FILES = (
+    "__pycache__",
+    ".*_cache",
+    ".ipynb_checkpoints",
+    "tests",
+    "grading",
+    "workshop",
+    "solutions",
+    "conftest.py",
 )
 """Tests contain the answers, the grading tools are for instructors, and a hub's configuration has secrets."""
 INSTRUCTOR_COMMAND_PATTERN = re.compile(r"^ {4}.*(?:\bpytest\b|\bsolutions/).*\n", re.MULTILINE)
 """Matches the README's commands that need the tests or the solutions."""
-PACKAGE = "aurora_lab"
+LESSON_FILES = ("{}_*.ipynb", "{}_*.py", "{}.*", "lesson_{}")
+"""A lesson's notebooks, its source, its editions and slides, and its checks."""
+BUILTIN_LESSONS_SETTING = re.compile(r"""(?m)^[ \t]*["']?builtin_lessons["']?\s*=\s*\[(?:[^]#]|#.*)*+\]""")
+UNTITLED_COURSE = 'title = "Learn Amazon Aurora, hands on"\n'
+README = """\
+# {}
+
+On Linux, macOS or WSL2, install [uv](https://docs.astral.sh/uv/), and run this in this folder:
+
+    uv run aurora-lab
+
+It opens the lessons in your browser. See [Getting started](docs/learners/getting-started.md).
+"""
 INSTRUCTOR_ARGUMENTS: Mapping[str, Mapping[str, int]] = {
     "Wrong": {"source": 0, "undo": 2},
     "Prediction": {"tempting": 3, "ask": 4},
@@ -50,31 +82,70 @@ INSTRUCTOR_ARGUMENTS: Mapping[str, Mapping[str, int]] = {
 """For each callable, the arguments that learners must not see, as name to position."""
 
 
-def write_handout(paths: CoursePaths, target: Path) -> None:
-    """Write the learners' copy of the course to a new folder. Raise CourseError or OSError."""
+def write_handout(paths: CoursePaths, target: Path, *, for_hub: bool = False) -> None:
+    """Write the learners' copy of the course to a new folder. Raise CourseError or OSError.
+
+    It is a project like ours, whose built-in course is this one. `for_hub` adds the solutions and the hub's files.
+    """
     _require_empty(target)
-    if not (paths.root / "pyproject.toml").exists():
-        raise CourseError("This needs a checkout of the project's repository, not the installed package.")
-    target.mkdir(parents=True, exist_ok=True)
-    for name in INCLUDED_PATHS:
-        source = paths.root / name
-        if source.is_dir():
-            # Copy the whole package. The ignored folder names only apply to the course's files.
-            ignore = IGNORE_INSTRUCTOR_FILES if name != PACKAGE else shutil.ignore_patterns("__pycache__")
-            shutil.copytree(source, target / name, ignore=ignore)
-        elif source.exists():
-            (target / name).parent.mkdir(exist_ok=True)
-            shutil.copy(source, target / name)
-    (target / ".env").write_text(COMPOSE_SETTINGS, encoding="utf-8")
-    if (readme := target / "README.md").exists():
-        readme.write_text(
-            INSTRUCTOR_COMMAND_PATTERN.sub("", readme.read_text(encoding="utf-8")), encoding="utf-8"
+    builtin = find_builtin_course()
+    if not (builtin.root / "pyproject.toml").exists():
+        raise CourseError(
+            "This needs a checkout of the project's repository, or the package aurora-lab-solutions."
         )
+    left_out = (
+        set(builtin.lesson_numbers()).difference(paths.course.builtin_lessons) if paths != builtin else ()
+    )
+    ignored = [
+        *INSTRUCTOR_FILES,
+        *(pattern.format(number) for number in left_out for pattern in LESSON_FILES),
+    ]
+    shutil.copytree(PACKAGE_DIR, target / PACKAGE_DIR.name, ignore=shutil.ignore_patterns(*EXCLUDED_FOLDERS))
+    names = (*INCLUDED_PATHS, *(HUB_PATHS if for_hub else ()))
+    _copy(builtin.root, target, names, ignored)
+    (target / ".env").write_text(COMPOSE_SETTINGS, encoding="utf-8")
+    _rewrite([target / "README.md"], partial(INSTRUCTOR_COMMAND_PATTERN.sub, ""))
     copy = CoursePaths(target)
-    for files in (copy.shared_check_files(), *map(copy.check_files, paths.lesson_numbers())):
-        texts = _strip_answers(tuple(path.read_text(encoding="utf-8") for path in files))
+    if paths != builtin:
+        _adapt_builtin_files(paths, copy)
+        _copy(paths.root, target, COURSE_PATHS.intersection(names), INSTRUCTOR_FILES)
+    for files in (copy.shared_check_files(), *(copy.check_files(f"{number:02}") for number in range(100))):
+        texts = _strip_answers(tuple(path.read_text(encoding="utf-8-sig") for path in files))
         for path, text in zip(files, texts, strict=True):
             path.write_text(text, encoding="utf-8")
+
+
+def _copy(root: Path, target: Path, names: Iterable[str], ignored: Iterable[str]) -> None:
+    for name in names:
+        (target / name).parent.mkdir(parents=True, exist_ok=True)
+        if (source := root / name).is_dir():
+            shutil.copytree(
+                source, target / name, ignore=shutil.ignore_patterns(*ignored), dirs_exist_ok=True
+            )
+        elif source.exists():
+            shutil.copy(source, target / name)
+
+
+def _rewrite(files: Iterable[Path], change: Callable[[str], str]) -> None:
+    for file in files:
+        file.write_text(change(file.read_text(encoding="utf-8-sig")), encoding="utf-8")
+
+
+def _adapt_builtin_files(paths: CoursePaths, copy: CoursePaths) -> None:
+    """Make the copy of our files fit another course, whose own files come next."""
+    for name, content in read_builtin_files(paths).items():
+        (copy.lessons / name).write_bytes(content)
+    _rewrite(copy.root.glob("docs/**/*.md"), partial(mark_left_out, paths=paths))
+    (copy.root / "README.md").write_text(README.format(escape_markdown(paths.course.title)), encoding="utf-8")
+    # The course may have a file of this name, too.
+    (copy.checks / SHARED_CHECKS_FILE).rename(copy.checks / f"builtin_{SHARED_CHECKS_FILE}")
+    _rewrite(
+        copy.checks.glob("*/*.py"), lambda text: text.replace("from ..common ", "from ..builtin_common ")
+    )
+    text = (
+        paths.course_file.read_text(encoding="utf-8-sig") if paths.course_file.exists() else UNTITLED_COURSE
+    )
+    copy.course_file.write_text(BUILTIN_LESSONS_SETTING.sub("", text), encoding="utf-8")
 
 
 def write_personal_handouts(paths: CoursePaths, target: Path, roster: Roster, seed: str) -> list[Path]:
@@ -88,7 +159,7 @@ def write_personal_handouts(paths: CoursePaths, target: Path, roster: Roster, se
     for name, number in names.items():
         learner_paths = CoursePaths(target / name)
         write_handout(paths, learner_paths.root)
-        for lesson in lessons_with_variants(paths.checks):
+        for lesson in set(lessons_with_variants(paths.checks)).intersection(paths.lesson_numbers()):
             write_lesson_variant(
                 learner_paths,
                 lesson,

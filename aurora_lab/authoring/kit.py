@@ -28,6 +28,7 @@ from aurora_lab.course.exercises import Lesson, load_lesson
 from aurora_lab.course.formats.lesson_source import INSTRUCTOR, LessonSource, read_source
 from aurora_lab.course.learner_files import is_lab_file
 from aurora_lab.course.learning_paths import LearningPath
+from aurora_lab.course.left_out_lessons import mark_left_out
 from aurora_lab.course.places import CourseError, CoursePaths
 from aurora_lab.course.views.failover_player import PLAYER_CSS_FILE
 
@@ -120,6 +121,9 @@ def write_kit(
         pages[f"{number}_notes.html"] = _render_page("notes.html", f"{title}: notes", notes)
         links = f"[slides]({number}_slides.html) | [notes, with the answers]({number}_notes.html)"
         rows.append(f"| {escape_markdown(title)} | {links} |")
+        if number in paths.course.builtin_lessons:
+            for name in (f"{number}_slides.html", f"{number}_notes.html"):
+                pages[name] = mark_left_out(pages[name], paths)
     pages["index.html"] = _render_page("notes.html", "Workshop kit", MARKDOWN.render("\n".join(rows)))
     existing = (name for name in pages if os.path.lexists(folder / name))
     if foreign := [name for name in existing if not is_lab_file(folder / name, _is_kit_page)]:

@@ -7,6 +7,7 @@ from contextlib import suppress
 from aurora_lab.authoring.agenda import Slot, format_clock
 from aurora_lab.authoring.ideas import END, START, Idea, read_ideas, read_late_advice
 from aurora_lab.authoring.outline import MINUTES_TABLE, Step, number_steps, read_steps, strip_citations
+from aurora_lab.common.wording import escape_markdown
 from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.formats.lesson_source import INSTRUCTOR, LessonSource
 
@@ -52,7 +53,7 @@ def format_instructor_notes(
         late_advice = re.sub(rf"{re.escape(name)}\b", f"“{step.exercise.title}”", late_advice)
     objectives = "\n".join(f"- {item}" for item in front_matter.objectives)
     blocks = [
-        f"# {front_matter.lesson} · {front_matter.title}: notes for instructors",
+        f"# {front_matter.lesson} · {escape_markdown(front_matter.title)}: notes for instructors",
         f"On their own, a learner needs {front_matter.minutes} minutes for the core.",
         late_advice and f"**If you are late:** {late_advice}",
         objectives and f"Afterward, a learner can:\n\n{objectives}",

@@ -14,11 +14,11 @@ from aurora_lab.cli.commands import COMMANDS, COMMANDS_BY_AUDIENCE
 from aurora_lab.cli.encoding import enable_transliteration
 from aurora_lab.cli.errors import CommandError, explain_os_error, log_traceback
 from aurora_lab.cli.options import home_option
-from aurora_lab.common.environment import isolated_environment
+from aurora_lab.common.environment import isolated_environment, use_environment
 from aurora_lab.common.signals import handle_signals
 lazy from aurora_lab.cli.context import USER_FACING_ERRORS
 lazy from aurora_lab.cli.sanitize import escape_controls
-lazy from aurora_lab.course.places import CourseError
+lazy from aurora_lab.course.places import COURSE_ENV_VAR, CourseError, find_enclosing_course, find_places
 lazy from aurora_lab.emulator.controlplane.release import release_version
 
 ISOLATED_COMMANDS = frozenset({"bench", "bill", "build", "grade", "points", "torture"})
@@ -165,5 +165,23 @@ def main() -> None:
     to choose a port or a folder, or to run without a browser.
     """
     context = click.get_current_context()
+    if context.invoked_subcommand in {*small_install.COURSE_COMMANDS, "reset"}:
+        _choose_course(context)
     if context.invoked_subcommand in ISOLATED_COMMANDS:
         context.with_resource(isolated_environment())
+
+
+def _choose_course(context: click.Context) -> None:
+    """Name the course in the environment, since the processes that a command starts have other working folders."""
+    folder = find_places().root if os.environ.get(COURSE_ENV_VAR) else find_enclosing_course()
+    if folder is None:
+        return
+    if context.invoked_subcommand == "grade" and folder != find_places().root:
+        raise CommandError(
+            f"{folder} has a course file, but it could be a learner's, whose checks would run as you. If the course "
+            f"is yours, grade with `uv run` there, or set {COURSE_ENV_VAR} to it. Otherwise, grade from another folder."
+        )
+    context.with_resource(use_environment({**os.environ, COURSE_ENV_VAR: str(folder)}))
+    _ = (
+        find_places().course
+    )  # An invalid file is reported here, before a command takes it for missing lessons.

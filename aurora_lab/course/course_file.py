@@ -74,6 +74,8 @@ def _convert(kind: Any, value: Any, key: str) -> Any:
         _require(isinstance(value, list), key, "a list in square brackets")
         items = tuple(_convert(args[0], item, f"each of {key}") for item in value)
         _require(len(set(items)) == len(items), key, "a list that has nothing twice")
+        # It would mean all lessons.
+        _require(items or not key.endswith(".lessons"), key, "a list that isn't empty, or be left out")
         return items
     if origin is Mapping or is_dataclass(kind):
         _require(isinstance(value, dict), key, "a table")

@@ -32,11 +32,8 @@ class Term:
 
 
 def read_glossary(paths: CoursePaths) -> str:
-    """Return the glossary as Markdown without links, whose targets aren't in a workspace. It is "" if there is none."""
-    try:
-        return LINK.sub(r"\1", paths.glossary.read_text(encoding="utf-8"))
-    except FileNotFoundError:
-        return ""
+    """Return the glossary as Markdown without links, whose targets aren't in a workspace."""
+    return LINK.sub(r"\1", paths.glossary.read_text(encoding="utf-8-sig"))
 
 
 def load_terms(paths: CoursePaths) -> list[Term]:

@@ -9,6 +9,7 @@ import os
 import re
 import sys
 from collections.abc import Collection, Iterable, Mapping, Sequence, Set
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 from itertools import takewhile
@@ -126,8 +127,8 @@ class CoursePaths:
         return re.sub("#.*", "", file.read_text(encoding="utf-8")).split() if file.is_file() else []
 
     def shared_check_files(self) -> list[Path]:
-        """Return the files with code that the checks of several lessons share."""
-        return list(self.checks.glob(SHARED_CHECKS_FILE))
+        """Return the files with code that the checks of several lessons share. A handout may have ours and its own."""
+        return list(self.checks.glob(f"*{SHARED_CHECKS_FILE}"))
 
     def lesson_numbers(self) -> list[str]:
         """Return the numbers (`05`) of the lessons that have a source, in order."""
@@ -174,6 +175,15 @@ def find_places() -> CoursePaths:
         return CoursePaths(Path(override).expanduser().absolute())
     project = Path(sys.prefix).parent
     return CoursePaths(project) if (project / COURSE_FILE).is_file() else find_builtin_course()
+
+
+def find_enclosing_course() -> Path | None:
+    """Return the working folder, or the nearest above it, that has a course file."""
+    with suppress(FileNotFoundError):  # The working folder may have been deleted.
+        for folder in (Path.cwd(), *Path.cwd().parents):
+            if (file := CoursePaths(folder).course_file).is_file():
+                return folder if file.parent == folder else None  # A clone or a handout has its own lab.
+    return None
 
 
 def find_builtin_course() -> CoursePaths:

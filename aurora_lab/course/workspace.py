@@ -25,7 +25,16 @@ from typing import Any
 
 from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.common.learner_folders import TEACHERS_COPY
-from aurora_lab.course.places import COURSE_FILE, CatalogEntry, CourseError, find_places, read_catalog
+from aurora_lab.course.left_out_lessons import read_adapted
+from aurora_lab.course.places import (
+    COURSE_FILE,
+    CatalogEntry,
+    CourseError,
+    CoursePaths,
+    find_builtin_course,
+    find_places,
+    read_catalog,
+)
 
 BACKUP_DIR = "backups"
 MAX_ENTRIES = 5000
@@ -132,7 +141,9 @@ class Workspace:
 
     def record_copy(self, lesson: Path) -> None:
         """Record that the workspace's copy is based on this version, which then isn't offered. Raise OSError."""
-        hashes = self._read_manifest() | {lesson.name: _hash_content(lesson.name, lesson.read_bytes())}
+        hashes = self._read_manifest() | {
+            lesson.name: _hash_content(lesson.name, read_adapted(lesson, find_places()))
+        }
         hashes.pop(f"offered:{lesson.name}", None)
         self._write_manifest(hashes)
 
@@ -144,7 +155,7 @@ class Workspace:
         hashes = self._read_manifest()
         target = self.folder / lesson.path.name
         backup = self.move_to_backups(target, now) if os.path.lexists(target) else None
-        self._refresh_file(target.name, lesson.path.read_bytes(), hashes)
+        self._refresh_file(target.name, read_adapted(lesson.path, find_places()), hashes)
         self._write_manifest(hashes)
         return backup
 
@@ -198,6 +209,17 @@ class Workspace:
         text = json.dumps({"version": MANIFEST_VERSION, "files": hashes}, indent=1, sort_keys=True).encode()
         if not self.manifest_path.is_file() or self.manifest_path.read_bytes() != text:
             _write_file(self.manifest_path, text)
+
+
+def read_builtin_files(paths: CoursePaths) -> dict[str, bytes]:
+    """Return what a course gets from our `lessons/`: the lessons that it takes, and any other file that it lacks."""
+    builtin = find_builtin_course().lessons
+    return {
+        name: read_adapted(builtin / name, paths)
+        for name, _ in _read_course_files(builtin)
+        if name[:2] in paths.course.builtin_lessons
+        or not (name[:2].isdecimal() or (paths.lessons / name).exists())
+    }
 
 
 def _read_course_files(lessons_dir: Path) -> Iterator[tuple[str, bytes]]:

@@ -6,10 +6,9 @@ import sys
 import sysconfig
 from pathlib import Path
 
-from aurora_lab.course.places import find_places
 from aurora_lab.emulator.controlplane.release import PACKAGE_DIR
 from aurora_lab.workshop.accounts import run_tool
-from aurora_lab.workshop.spawner import SHARED_RESOURCES, ForkingSpawner
+from aurora_lab.workshop.spawner import SHARED_RESOURCES, ForkingSpawner, list_course_paths
 
 DOCKER_COMMAND = "docker compose -f docker/workshop/compose.yml up --build --detach"
 
@@ -26,9 +25,8 @@ def prepare_machine(spawner: type) -> None:
             f"({error}). Use Docker instead:\n\n    {DOCKER_COMMAND}\n"
         )
     code = [sysconfig.get_path("stdlib"), sysconfig.get_path("purelib"), str(PACKAGE_DIR)]
-    course = find_places()
     is_private = ("!", "-perm", "-o=r", "!", "-name", ".lock", "!", "-name", "*.pyc")
-    if path := run_tool("find", "-H", *code, course.lessons, course.checks, *is_private, "-print", "-quit"):
+    if path := run_tool("find", "-H", *code, *list_course_paths(), *is_private, "-print", "-quit"):
         sys.exit(
             f"Learners may not read {path}, which the lab needs. Your home stays private if you run:\n\n"
             f"    chmod -R a+rX . '{Path(sys.base_prefix).resolve()}'\n"

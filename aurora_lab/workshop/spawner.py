@@ -20,7 +20,7 @@ from jupyterhub.spawner import SimpleLocalProcessSpawner  # type: ignore[import-
 from jupyterhub.utils import random_port  # type: ignore[import-untyped]
 
 from aurora_lab.common.environment import CA_VARIABLES
-from aurora_lab.course.places import find_places
+from aurora_lab.course.places import find_builtin_course, find_places
 from aurora_lab.emulator.runtime.package_cache import SHARED_CACHE
 from aurora_lab.grader.forked import (
     TEMPLATES_FOLDER,
@@ -65,7 +65,7 @@ class _SharedResources:
                     run_tool("chmod", "-R", "a+rX", templates)
                 (root := folder / "root").mkdir()
                 self.root, self.visible = root, _list_visible(folder / TEMPLATES_FOLDER)
-                self.hidden = set(hidden_folders()) - {find_places().checks}
+                self.hidden = set(hidden_folders()) - {find_builtin_course().checks}
                 # Root's bytecode would end up in the teacher's clone.
                 environment = {"PYTHONDONTWRITEBYTECODE": "1"}
                 self._socket = enter(run_fork_server(folder / "own", SERVER_MODULE, environment=environment))
@@ -79,10 +79,19 @@ SHARED_RESOURCES = _SharedResources()
 
 def _list_visible(templates: Path) -> list[Path]:
     """Of the teacher's files, learners see only Python, uv and the course without its solutions."""
-    course = find_places()
     system = (Path("/etc"), Path("/etc/resolv.conf").resolve().parent, SHARED_CACHE)
     named = (Path(os.environ[name]) for name in ("UV", *CA_VARIABLES) if os.environ.get(name))
-    return visible_paths(*system, *named, templates, course.lessons, course.checks, course.glossary)
+    return visible_paths(*system, *named, templates, *list_course_paths())
+
+
+def list_course_paths() -> list[Path]:
+    """Return the course's files and folders that learners need, with ours, from which it may take lessons."""
+    paths = (
+        path
+        for course in {find_places(), find_builtin_course()}
+        for path in (course.course_file, course.lessons, course.checks, course.glossary)
+    )
+    return list(filter(Path.exists, paths))
 
 
 class ForkingSpawner(SimpleLocalProcessSpawner):  # type: ignore[misc]

@@ -125,8 +125,19 @@ def test_write_handout_refuses_non_empty_folder(tmp_path: Path) -> None:
         write_handout(PLACES, tmp_path)
 
 
-def test_handout_needs_a_checkout_and_leaves_out_the_instructors_folders(tmp_path: Path) -> None:
-    course = CoursePaths(tmp_path / "course")
+@pytest.fixture
+def course(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> CoursePaths:
+    """An empty checkout, in place of ours."""
+    paths = CoursePaths(tmp_path / "course")
+    (paths.root / "aurora_lab").mkdir(parents=True)
+    monkeypatch.setattr("aurora_lab.authoring.handout.find_builtin_course", lambda: paths)
+    monkeypatch.setattr("aurora_lab.authoring.handout.PACKAGE_DIR", paths.root / "aurora_lab")
+    return paths
+
+
+def test_handout_needs_a_checkout_and_leaves_out_the_instructors_folders(
+    course: CoursePaths, tmp_path: Path
+) -> None:
     kept = {"aurora_lab/grading/__init__.py", "docker/compose.yml", "LICENSE", ".devcontainer/a.json"}
     left_out = ["aurora_lab/__pycache__/a", "docker/grading/a", "checks/tests/a", "checks/conftest.py"]
     for name in (*kept, *left_out, "docs/.ruff_cache/a", "lessons/__pycache__/a", ".env"):
@@ -141,7 +152,7 @@ def test_handout_needs_a_checkout_and_leaves_out_the_instructors_folders(tmp_pat
     assert files == {*kept, "pyproject.toml", ".env"}
 
 
-def test_answers_go_with_the_definitions_that_only_they_use(tmp_path: Path) -> None:
+def test_answers_go_with_the_definitions_that_only_they_use(course: CoursePaths, tmp_path: Path) -> None:
     lines = {
         "_NAME = 'secret'": '_NAME = ""',
         "SHARED = 'é'": "SHARED = 'é'",
@@ -152,7 +163,6 @@ def test_answers_go_with_the_definitions_that_only_they_use(tmp_path: Path) -> N
         "c = Prediction('ab', 'a', 'why', 'b', 'ask')": """c = Prediction('ab', 'a', 'why', "", "")""",
         "d = Prediction('ab', tempting='b', ask='ask')": """d = Prediction('ab', tempting="", ask="")""",
     }
-    course = CoursePaths(tmp_path / "course")
     course.checks.mkdir(parents=True)
     (course.root / "pyproject.toml").touch()
     (course.checks / "common.py").write_text("\n".join(lines), encoding="utf-8")

@@ -16,6 +16,7 @@ from typing import Any
 import pytest
 from packaging.requirements import Requirement
 
+from aurora_lab.authoring.handout import HUB_PATHS, INCLUDED_PATHS
 from aurora_lab.cli.commands import COMMANDS
 from aurora_lab.cli.small_install import COURSE_COMMANDS
 from aurora_lab.emulator.controlplane.release import CLONE_ONLY_PATHS, REGION_PACKAGES
@@ -154,6 +155,17 @@ def test_lab_wheel_has_every_command_and_import_but_no_site_generator(lab_wheel:
     for file in package.rglob("*.py"):
         is_clone_only = any(file.is_relative_to(package / path) for path in CLONE_ONLY_PATHS)
         assert (file.relative_to(ROOT).as_posix() in lab_wheel) != is_clone_only, file
+
+
+def test_only_the_solutions_wheel_has_solutions_and_together_they_have_what_a_handout_needs(
+    lab_wheel: Wheel, tmp_path: Path
+) -> None:
+    with build_wheel("docker/solutions", tmp_path) as wheel:
+        solutions = read_package(wheel)
+    assert read_project("docker/solutions")["version"] == LAB["version"]
+    assert [name for name in lab_wheel if "/solutions/" in name or name in solutions] == []
+    for path in (*INCLUDED_PATHS, *HUB_PATHS, "lessons/course.toml", "solutions/.editions/05.tar.xz"):
+        assert any(name.startswith(f"aurora_lab/_course/{path}") for name in (*lab_wheel, *solutions)), path
 
 
 def test_region_wheel_has_only_the_commands_that_it_offers_and_their_imports(region_wheel: Wheel) -> None:

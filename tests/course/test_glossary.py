@@ -19,5 +19,5 @@ def test_each_heading_becomes_term_with_plain_definition() -> None:
     ]
 
 
-def test_course_without_glossary_has_no_terms(tmp_path: Path) -> None:
-    assert load_terms(CoursePaths(tmp_path)) == []
+def test_course_without_glossary_has_our_terms(tmp_path: Path) -> None:
+    assert load_terms(CoursePaths(tmp_path)) == load_terms(find_places()) != []

@@ -2,7 +2,6 @@
 
 import os
 import re
-import shutil
 from collections.abc import Collection, Mapping
 from datetime import datetime
 from pathlib import Path
@@ -14,6 +13,7 @@ from aurora_lab.cli.learning.open import prepare_workspace
 from aurora_lab.cli.learning.removal_prompt import remove_lessons_clusters
 from aurora_lab.cli.options import home_option, startup_options, workspace_option
 from aurora_lab.course.kernel.kernel_connection import print_to_stderr
+from aurora_lab.course.left_out_lessons import read_adapted
 from aurora_lab.course.places import CatalogEntry, CoursePaths, find_places
 from aurora_lab.course.records.checkpoint_record import record_checkpoint
 from aurora_lab.course.records.lesson_record import LessonRecord
@@ -112,7 +112,7 @@ def _fill_in_answers(
     except notebooks.NotebookError:
         click.echo(f"Your notebook {path.name} can't be read, so it is replaced with the lesson's original.")
         backup = workspace.move_to_backups(path, now) if path.exists() else None
-        shutil.copyfile(lesson.path, path)
+        path.write_bytes(read_adapted(lesson.path, edition))
         filled_text = checkpoint.fill_in_solutions(
             path, notebooks.read(lesson.path), answers, solved_exercises
         )

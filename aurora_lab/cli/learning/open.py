@@ -28,7 +28,7 @@ from aurora_lab.course.places import (
     read_catalog,
 )
 from aurora_lab.course.records.progress import ProgressLog
-from aurora_lab.course.workspace import Workspace, find_lesson, resolve_workspace
+from aurora_lab.course.workspace import Workspace, find_lesson, read_builtin_files, resolve_workspace
 from aurora_lab.jupyter import server
 from aurora_lab.jupyter.reverse_proxy import detect_reverse_proxy
 lazy from aurora_lab.cli.browser_redirect import open_in_browser
@@ -183,8 +183,8 @@ def prepare_workspace(folder: Path | None) -> Workspace:
     try:
         for message in migrate_workspace(workspace, paths, datetime.now().astimezone()):
             print_message(message, error=True)
-        glossary = read_glossary(paths)
-        conflicts = workspace.refresh(paths.lessons, {GLOSSARY_PAGE: glossary.encode()} if glossary else {})
+        extra_files = read_builtin_files(paths) | {GLOSSARY_PAGE: read_glossary(paths).encode()}
+        conflicts = workspace.refresh(paths.lessons, extra_files)
     except OSError as error:
         reason = (
             "the disk is full" if error.errno in DISK_FULL_ERRNOS else (error.strerror or str(error)).lower()

@@ -18,6 +18,7 @@ from aurora_lab.course.checkpoints.replay_runner import report_errors, run_repla
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.cell_matching import SINGLE_EXERCISE_TITLE
+from aurora_lab.course.formats.editions import read_edition
 from aurora_lab.course.kernel.kernel_runner import KernelRunner
 from aurora_lab.course.kernel.request_author import lesson_environment
 from aurora_lab.course.places import CourseError, CoursePaths
@@ -37,7 +38,7 @@ def write_exercise_notebook(paths: CoursePaths, exercise: str, folder: Path) -> 
     lesson = load_lesson(paths.checks_path(exercise.partition(".")[0]))
     replay = plan_replay(paths, lesson, exercise, Stop.HEADING, only_needed=True)
     lesson_path = paths.notebook_path(lesson.id)
-    notebook = notebooks.read(lesson_path)
+    notebook = read_edition(paths, lesson.id)
     section = split_into_sections(notebook)[exercise]
     check_index = [notebooks.cell_mark(cell).get("role") for cell in section].index("check")
     title = TITLE_TEMPLATE.format(exercise=exercise, lesson=lesson.id, name=lesson_path.name)

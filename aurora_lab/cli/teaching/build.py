@@ -139,12 +139,17 @@ def kit_command(folder: Path, lessons: tuple[str, ...], start: datetime | None) 
         "FOLDER, which the platform uses to give each learner their course."
     ),
 )
-def handout_command(folder: Path, roster_file: Path | None, seed: str, like: Path | None) -> None:
+@click.option(
+    "--hub", is_flag=True, help="Write a copy to host a class from, with the solutions. Not for learners."
+)
+def handout_command(folder: Path, roster_file: Path | None, seed: str, like: Path | None, hub: bool) -> None:
     """Write a copy of the course for a graded class to a new FOLDER, without solutions, notes or wrong answers."""
     if bool(roster_file) != bool(seed):
         raise CommandError(
             "--roster and --seed must be used together, because they determine which names each learner gets."
         )
+    if hub and roster_file:
+        raise CommandError("A hub gives all learners the same course, so --hub can't be used with --roster.")
     if like and not roster_file:
         raise CommandError("--like needs the class roster, too: --roster FILE.")
     folder = folder.expanduser()
@@ -165,10 +170,14 @@ def handout_command(folder: Path, roster_file: Path | None, seed: str, like: Pat
                     f"platform that exported {like.name}. {describe_upload(upload_paths)}".strip()
                 )
             return
-        write_handout(find_places(), folder)
+        write_handout(find_places(), folder, for_hub=hub)
     except (CourseError, RosterError) as error:
         raise CommandError(str(error)) from error
-    click.echo(f"{folder} is for your learners. They start it as the README says, with `uv run aurora-lab`.")
+    click.echo(
+        f"{folder} has the solutions, so keep it from learners. To start a hub there, see docs/instructors/hosting.md."
+        if hub
+        else f"{folder} is for your learners. They start it as the README says, with `uv run aurora-lab`."
+    )
 
 
 def _resolve_lesson_numbers(paths: CoursePaths, names: tuple[str, ...]) -> list[str]:

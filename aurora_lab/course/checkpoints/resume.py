@@ -77,7 +77,9 @@ def is_answered_by_checkpoint(notebook: Path, exercise: str, sources: Mapping[st
 def _notebook_lesson(notebook: Path) -> str:
     """Return the lesson that a notebook's file name begins with, or "" if there is none."""
     match = re.match(r"(\d\d)_.*\.ipynb$", notebook.name)
-    return match[1] if match and any(find_places().lessons.glob(f"{match[1]}_*.ipynb")) else ""
+    return (
+        match[1] if match and any(find_places().owner(match[1]).lessons.glob(f"{match[1]}_*.ipynb")) else ""
+    )
 
 
 def _most_recent_lesson(home: Home) -> str:

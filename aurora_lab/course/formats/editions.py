@@ -24,6 +24,7 @@ from aurora_lab.course.formats.edition_archive import (
 from aurora_lab.course.formats.lesson_source import ANSWER_PROMPT, strip_solution_markers
 from aurora_lab.course.formats.notebooks import Notebook, NotebookError
 from aurora_lab.course.formats.plaintext import notebook_to_text, read_lesson_file
+from aurora_lab.course.left_out_lessons import adapt_cells
 from aurora_lab.course.places import CourseError, CoursePaths, find_places
 
 Answers = dict[str, str]
@@ -55,7 +56,10 @@ def read_stamp(notebook: Notebook) -> str:
 
 def read_edition(edition: CoursePaths, lesson: str) -> Notebook:
     """Return the lesson as learners got it. Raise CourseError or NotebookError."""
-    return read_archived(_locate(edition, lesson), edition.edition)
+    notebook = read_archived(_locate(edition, lesson), edition.edition)
+    if lesson in edition.course.builtin_lessons:
+        adapt_cells(notebook.cells, edition)
+    return notebook
 
 
 def read_solved_edition(edition: CoursePaths, lesson: str) -> Notebook:

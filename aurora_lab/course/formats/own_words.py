@@ -105,8 +105,9 @@ def write_lesson_variant(
             1, notebooks.new_markdown_cell(f"This is the course of {escaped}.", "whose-course")
         )
     contents = {target.lessons / f"{paths.notebook_path(lesson).stem}.ipynb": notebooks.dumps(notebook)}
-    for path in [*paths.shared_check_files(), *paths.check_files(lesson)]:
-        contents[target.checks / path.relative_to(paths.checks)] = substitute(
+    owner = paths.owner(lesson)
+    for path in [*owner.shared_check_files(), *owner.check_files(lesson)]:
+        contents[target.checks / path.relative_to(owner.checks)] = substitute(
             path.read_text(encoding="utf-8")
         )
     for path, text in contents.items():
@@ -162,6 +163,8 @@ def _build_swap(pairs: Mapping[str, str]) -> Callable[[str], str]:
 @cache
 def load_word_table(path: Path) -> WordTable:
     """Read and cache the table. Raise CourseError if it is missing or invalid."""
+    if not path.exists() and (course := CoursePaths(path.parents[1])).course.builtin_lessons:
+        path = course.find_file(f"checks/{WORD_TABLE_FILE}")
     try:
         data = tomllib.loads(path.read_text(encoding="utf-8"))
         names = data.pop("names")

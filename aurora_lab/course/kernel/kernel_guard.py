@@ -39,7 +39,7 @@ lazy from aurora_lab.course.kernel.console_calls import CallSkipper
 lazy from aurora_lab.course.kernel.kernel_environment import disconnect_from_account
 lazy from aurora_lab.course.kernel.rerun.lesson_cells import LessonCells
 lazy from aurora_lab.course.kernel.rerun.runner import CellRunner
-lazy from aurora_lab.course.places import CourseError, find_places
+lazy from aurora_lab.course.places import CourseError, find_builtin_course, find_places
 
 CHECK_CALL = re.compile(r"""\blab\.check\(\s*["']\d\d\.\d+["']""")
 
@@ -140,7 +140,7 @@ def _all_lesson_cells() -> frozenset[str]:
     """Return the code cells of the lessons in the working folder and of those installed with the lab."""
     folders = [Path()]
     with suppress(CourseError):
-        folders.append(find_places().lessons)
+        folders += {find_places().lessons, find_builtin_course().lessons}
     cells = (
         cell for folder in folders for path in folder.glob("*.ipynb") for cell in _read_lesson_cells(path)
     )

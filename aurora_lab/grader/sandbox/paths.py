@@ -1,6 +1,5 @@
 """Which of this machine's files a sandbox shows: system programs, Python and this package, but not the course."""
 
-import os
 import sys
 import sysconfig
 from collections.abc import Collection, Iterable, Iterator
@@ -8,7 +7,7 @@ from functools import cache
 from pathlib import Path
 
 import aurora_lab
-from aurora_lab.course.places import COURSE_ENV_VAR
+from aurora_lab.course.places import find_places
 from aurora_lab.emulator.client import launchers
 lazy from aurora_lab.course.kernel.kernel_connection import find_psql_folder
 
@@ -46,7 +45,7 @@ def hidden_folders() -> list[Path]:
     """Return the private folders that lie inside a visible one, as a checkout in /usr/src does."""
     course = PACKAGE / "_course"
     private = [course / "checks", course / "solutions", PACKAGE.parent, Path.home()]
-    private += [Path(folder).expanduser() for folder in filter(None, [os.environ.get(COURSE_ENV_VAR)])]
+    private += {find_places().root} - {course}
     needed = _with_links(_needed_paths())
     folders = {folder.resolve() for folder in private if folder.is_dir()}.difference(needed)
     return sorted(folder for folder in folders if _is_shown(folder, needed, folders))

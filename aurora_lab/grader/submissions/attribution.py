@@ -25,7 +25,7 @@ from itertools import pairwise
 from pathlib import Path, PurePosixPath
 
 from aurora_lab.common.learner_folders import read_typed_name
-from aurora_lab.course.places import find_places
+from aurora_lab.course.places import find_places, read_catalog
 from aurora_lab.grader.submissions.discovery import (
     REGION_FOLDER,
     WORKSPACE_FOLDER,
@@ -321,7 +321,7 @@ def _names_in_file_name(file: SubmittedFile) -> Iterator[str]:
 
 @cache
 def _lesson_stems() -> list[str]:
-    return [path.stem for path in find_places().lessons.glob("*.ipynb")]
+    return [entry.path.stem for entry in read_catalog(find_places().lessons)]
 
 
 def _find_learner_folders(files: Sequence[SubmittedFile]) -> list[str]:

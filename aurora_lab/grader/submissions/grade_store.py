@@ -45,7 +45,7 @@ def content_hash(content: bytes) -> str:
 def _course_digest(lesson: str) -> bytes:
     """Hash a lesson's checks, and its notebooks and solutions in all editions."""
     try:
-        course = find_places()
+        course = find_places().owner(lesson)
         files = [
             *course.shared_check_files(),
             *course.check_files(lesson),

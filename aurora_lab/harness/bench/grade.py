@@ -150,7 +150,7 @@ def measure_nbgrader(folder: Path, environment: Mapping[str, str], count: int) -
         "JUPYTER_DATA_DIR": f"{folder}/data",
     }
     command = [sys.executable, "-m", "nbgrader"]
-    shutil.copy(find_places().root / "docker" / "grading" / "nbgrader_config.py", folder)
+    shutil.copy(find_places().find_file("docker/grading/nbgrader_config.py"), folder)
     source = folder / "source" / "lesson"
     source.mkdir(parents=True)
     solved = _solved_notebook_path()

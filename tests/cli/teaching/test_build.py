@@ -10,8 +10,6 @@ from aurora_lab.course.formats.lesson_source import SourceError
 from aurora_lab.course.places import CourseError, find_places
 from support.builtin_course import LEARNING_PATHS
 
-AUTHORING = "aurora_lab.authoring"
-
 
 @pytest.fixture
 def fake(monkeypatch, tmp_path):
@@ -28,7 +26,7 @@ def fake(monkeypatch, tmp_path):
                 raise outcome
             return outcome
 
-        monkeypatch.setattr(f"{AUTHORING}.{name}", generate)
+        monkeypatch.setattr(f"aurora_lab.cli.teaching.build.{name}", generate)
         return calls
 
     return replace
@@ -38,7 +36,7 @@ def fake(monkeypatch, tmp_path):
     ("option", "verb", "check"), [("--check", "checking", True), ("--keep-outputs", "building", False)]
 )
 def test_build_takes_numbers_and_file_names_and_then_updates_the_pages(run_cli, fake, option, verb, check):
-    lessons, pages = fake("build.build_lesson_files"), fake("generated_blocks.update_generated_blocks")
+    lessons, pages = fake("build_lesson_files"), fake("update_generated_blocks")
     result = run_cli("build", "5", "07_auto_scaling", option)
     assert (result.exit_code, result.stderr) == (0, f"Lesson 05: {verb} ...\nLesson 07: {verb} ...\n")
     assert lessons == [
@@ -59,20 +57,20 @@ def test_build_takes_numbers_and_file_names_and_then_updates_the_pages(run_cli, 
     ],
 )
 def test_build_reports_every_lessons_problems_before_those_of_the_pages(run_cli, fake, lesson, page, message):
-    fake("build.build_lesson_files", lesson)
-    fake("generated_blocks.update_generated_blocks", page)
+    fake("build_lesson_files", lesson)
+    fake("update_generated_blocks", page)
     result = run_cli("build", "05", "07")
     assert (result.exit_code, result.stderr.partition("aurora-lab: ")[2]) == (1, f"{message}\n")
 
 
 def test_film_builds_no_lesson(run_cli, fake):
-    lessons = fake("build.build_lesson_files")
-    fake("animation.write_animation", ["light.svg", "dark.svg"])
+    lessons = fake("build_lesson_files")
+    fake("readme_animation.write_animation", ["light.svg", "dark.svg"])
     assert (run_cli("build", "--film").stdout, lessons) == ("Wrote light.svg.\nWrote dark.svg.\n", [])
 
 
 def test_kit_has_each_lesson_of_the_path_once_and_then_the_others(run_cli, fake):
-    kits, path = fake("kit.write_kit", "index.html"), LEARNING_PATHS["half-day"]
+    kits, path = fake("write_kit", "index.html"), LEARNING_PATHS["half-day"]
     result = run_cli("kit", "out", "21", "half-day", path.lessons[0], "--start", "13:30")
     assert [call[:4] for call in kits] == [([*path.lessons, "21"], Path("out"), path, 810)]
     assert result.stdout == "Open index.html in a browser.\n"
@@ -87,7 +85,7 @@ def test_kit_has_each_lesson_of_the_path_once_and_then_the_others(run_cli, fake)
     ],
 )
 def test_kit_that_cannot_be_written_gets_one_error(run_cli, fake, error, message):
-    fake("kit.write_kit", error)
+    fake("write_kit", error)
     assert run_cli("kit", "out").stderr == f"aurora-lab: {message}\n"
 
 
@@ -105,7 +103,7 @@ def test_kit_that_cannot_be_written_gets_one_error(run_cli, fake, error, message
     ],
 )
 def test_handout_with_wrong_options_writes_nothing(run_cli, fake, options, message):
-    written = [fake("handout.write_handout"), fake("handout.write_personal_handouts")]
+    written = [fake("write_handout"), fake("write_personal_handouts")]
     Path("roster.csv").write_text("Name\nAnn Smith\n")
     Path("broken.zip").touch()
     assert message in run_cli("handout", "out", *options).stderr
@@ -113,13 +111,18 @@ def test_handout_with_wrong_options_writes_nothing(run_cli, fake, options, messa
 
 
 def test_handout_is_one_course_or_one_for_each_learner(run_cli, fake):
-    plain, personal = fake("handout.write_handout"), fake("handout.write_personal_handouts", ["ann", "bo"])
+    plain, personal = fake("write_handout"), fake("write_personal_handouts", ["ann", "bo"])
     Path("roster.csv").write_text("Name\nAnn Smith\nBo Lee\n")
     assert run_cli("handout", "all").stdout.startswith("all is for your learners.")
     result = run_cli("handout", "each", "--roster", "roster.csv", "--seed", "autumn")
     assert result.stdout == "each has a course for each of 2 learners.\n"
     ((folder, roster, seed),) = personal
-    assert (plain, folder, len(roster.person_rows()), seed) == ([(Path("all"),)], Path("each"), 2, "autumn")
+    assert (plain, folder, len(roster.person_rows()), seed) == (
+        [(Path("all"), ("for_hub", False))],
+        Path("each"),
+        2,
+        "autumn",
+    )
 
 
 @pytest.mark.extended

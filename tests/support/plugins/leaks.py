@@ -9,6 +9,7 @@ import os
 import sys
 import threading
 import time
+import types
 from collections.abc import Callable, Generator, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
@@ -152,6 +153,8 @@ def _is_active(fixture: pytest.FixtureDef) -> bool:
 
 def _is_constant(owner: str, name: str, value: object) -> bool:
     """Return whether an attribute must not change. Upper-case names count only in our code: libraries reassign them."""
+    if isinstance(value, types.LazyImportType):  # Its first use replaces it.
+        return False
     return callable(value) or inspect.ismodule(value) or (name.isupper() and owner.startswith("aurora_lab."))
 
 
