@@ -39,7 +39,7 @@ def find_inherited_lessons(grades: list[Document]) -> set[str]:
 def inherit_assignments(maxima_file: Path, lessons: Collection[str]) -> Document:
     """Return version 1 of `assignments.json` for such a folder, which had `--out-of` in a file of its own."""
     maxima = json.loads(maxima_file.read_bytes()) if maxima_file.exists() else {}
-    assignments = [
+    assignments: list[Document] = [
         {
             "lesson": lesson,
             "count": INHERITED,

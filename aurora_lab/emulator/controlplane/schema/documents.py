@@ -87,15 +87,15 @@ class _RotationFields(TypedDict, total=False):
 class ClusterPrivate(_GlobalField, _RotationFields, total=False):
     """The emulator's private fields of a cluster."""
 
-    writer: Required[str | None]
+    writer: str | None
     """The identifier of the writer instance."""
-    epoch: Required[int]
+    epoch: int
     """Incremented by each failover."""
     failover: Any
     """The record of the failover in progress."""
-    next_order: Required[int]
+    next_order: int
     """The `order` of the next instance: see `InstancePrivate.order`."""
-    master_password: Required[str]
+    master_password: str
     new_password: str
     """A new master password that has not been set yet."""
     master_iam: bool
@@ -172,7 +172,7 @@ class ServerRef(TypedDict):
 class InstancePrivate(_RotationFields, total=False):
     """The emulator's private fields of an instance."""
 
-    port: Required[int]
+    port: int
     restart: bool
     """Whether the server has to be restarted."""
     parameters: dict[str, str]
