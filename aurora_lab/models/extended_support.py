@@ -3,10 +3,9 @@
 from collections.abc import Mapping
 from datetime import date
 from enum import StrEnum
-from types import MappingProxyType
 from typing import Final
 
-SUPPORT_CALENDAR: Final[Mapping[int, tuple[date, date | None]]] = MappingProxyType(
+SUPPORT_CALENDAR: Final[Mapping[int, tuple[date, date | None]]] = frozendict(
     {
         11: (date(2024, 4, 1), date(2026, 4, 1)),
         12: (date(2025, 3, 1), date(2027, 3, 1)),

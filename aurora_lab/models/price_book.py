@@ -11,7 +11,6 @@ from decimal import Decimal
 from difflib import get_close_matches
 from functools import cache
 from pathlib import Path
-from types import MappingProxyType
 from typing import Any
 
 from aurora_lab.models.toml_errors import describe_syntax_error, format_value, spelling_hint
@@ -174,7 +173,7 @@ def parse_price_book(text: str, source: str = "The price book") -> PriceBook:
         if price.item in prices:
             raise PriceBookError(f"{source} prices {price.item} twice: keep one of the two rows.")
         prices[price.item] = _with_unit_note(price)
-    return PriceBook(region, MappingProxyType(prices), source)
+    return PriceBook(region, frozendict(prices), source)
 
 
 @cache

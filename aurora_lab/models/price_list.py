@@ -10,7 +10,6 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from decimal import Decimal, InvalidOperation
-from types import MappingProxyType
 from typing import Any, Final
 
 from aurora_lab.models.billing import MILLION
@@ -20,7 +19,7 @@ AURORA_ENGINE = "Aurora PostgreSQL"
 RDS_ENGINE = "PostgreSQL"
 STORAGE_ENGINES = frozenset({"", "Any", AURORA_ENGINE})
 """The `databaseEngine` values of storage and I/O products, except MySQL's."""
-_INSTANCE_FAMILIES: Final[Mapping[tuple[str, str], str]] = MappingProxyType(
+_INSTANCE_FAMILIES: Final[Mapping[tuple[str, str], str]] = frozendict(
     {
         (AURORA_ENGINE, "InstanceUsage"): "instance",
         (AURORA_ENGINE, "InstanceUsageIOOptimized"): "io-optimized",
@@ -60,7 +59,7 @@ def book_from_price_list(products: Iterable[str], region: str, base: PriceBook) 
         if item in current or item_unit(item) != "hour" or region == base.region
     }
     rows = {item: _fill_from_base(price, base) for item, price in current.items()}
-    return PriceBook(region, MappingProxyType({**inherited, **rows}), "The price list")
+    return PriceBook(region, frozendict({**inherited, **rows}), "The price list")
 
 
 def book_to_toml(book: PriceBook) -> str:

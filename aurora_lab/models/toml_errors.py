@@ -27,7 +27,6 @@ _CAUSES = (
     (r"=\s*(True|False|TRUE|FALSE|yes|no)\b", "Write true or false, in lowercase"),
     (r"=\s*(?!true|false)[A-Za-z]", 'Put text in quotes: "db.r6g.large"'),
     (r"^\s*\w+\s*:", "Write = after the key, not a colon"),
-    (r"\{[^}]*$", "A table in { } has to end on the same line"),
 )
 
 

@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping
 from pathlib import Path
-from types import MappingProxyType
 from urllib.parse import quote, urlencode
 
 from aurora_lab.common.environment import Audience
@@ -92,7 +91,7 @@ def build_connection_variables(
     writer: SocketAddress,
     reader: SocketAddress,
     engine: str = POSTGRESQL,
-    jdbc_tls_options: Mapping[str, str] = MappingProxyType({}),
+    jdbc_tls_options: Mapping[str, str] = frozendict(),
 ) -> Environment:
     """Return the variables with which each ecosystem connects to the writer and reader endpoints."""
     password = {"password": login.password} if login.password else {}

@@ -3,7 +3,6 @@
 from collections.abc import Iterator, Mapping, Sequence
 from fractions import Fraction
 from html import escape
-from types import MappingProxyType
 from typing import Final
 
 from aurora_lab.course.display.cards import MimeBundle
@@ -29,14 +28,8 @@ CHAR_WIDTH = 7
 CHART_HEIGHT = 220
 X_AXIS_FACTOR = Fraction(9, 5)
 """The end of the x axis, as a multiple of the break-even point."""
-SECTION_COLORS: Final[Mapping[str, str]] = MappingProxyType(
-    dict(
-        zip(
-            SECTIONS,
-            ("#4a84d8", "#2f9e77", "#d4682a", "#9a72d8", "#d64560", "#b8892b", "#8a919c"),
-            strict=True,
-        )
-    )
+SECTION_COLORS: Final[Mapping[str, str]] = frozendict(
+    zip(SECTIONS, ("#4a84d8", "#2f9e77", "#d4682a", "#9a72d8", "#d64560", "#b8892b", "#8a919c"), strict=True)
 )
 """In a bill's pictures, a color always means a section. The storage types are solid and dashed lines instead."""
 

@@ -1,10 +1,9 @@
 """Builds fault requests and formats their results, for the CLI and notebooks. `faults.py` injects them."""
 
 from collections.abc import Mapping
-from types import MappingProxyType
 from typing import Any, Final
 
-DEFAULT_ACTIONS: Final[Mapping[str, str]] = MappingProxyType(
+DEFAULT_ACTIONS: Final[Mapping[str, str]] = frozendict(
     {
         "storage-node": "kill",
         "az": "kill",
@@ -15,7 +14,7 @@ DEFAULT_ACTIONS: Final[Mapping[str, str]] = MappingProxyType(
     }
 )
 """The kinds of faults, and the default action of each."""
-ACTION_DESCRIPTIONS: Final[Mapping[str, str]] = MappingProxyType(
+ACTION_DESCRIPTIONS: Final[Mapping[str, str]] = frozendict(
     {
         "kill": "has been killed",
         "pause": "hangs",

@@ -3,7 +3,6 @@
 import tomllib
 from collections.abc import Mapping
 from pathlib import Path
-from types import MappingProxyType
 from typing import Any, Final
 
 CLUSTER_LEVEL: Final = frozenset({"cluster"})
@@ -32,11 +31,11 @@ HOST_DEPENDENT: Final = _names("host_dependent")
 APPLIED_VALUES: Final[Mapping[str, str]] = _TABLES["applied_values"]
 EFFECTIVE_ONLY_ON_AURORA: Final = _names("obeyed_by_aurora_alone")
 APPLIED_WHEN_SET: Final = _names("applied_when_set")
-LAB_MAXIMUMS: Final[Mapping[str, int]] = MappingProxyType(_TABLES["lab_limits"])
+LAB_MAXIMUMS: Final[Mapping[str, int]] = frozendict(_TABLES["lab_limits"])
 
 
 def _read_only_table(table: str, **extra: str) -> Mapping[str, str]:
-    return MappingProxyType({**_TABLES[table], **extra})
+    return frozendict({**_TABLES[table], **extra})
 
 
 CIPHERS: Final = _read_only_table("ciphers")

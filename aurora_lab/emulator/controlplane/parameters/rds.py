@@ -7,7 +7,6 @@ has the checkpoint and WAL parameters that Aurora's storage makes unnecessary.
 import tomllib
 from collections.abc import Mapping
 from pathlib import Path
-from types import MappingProxyType
 from typing import Any, Final
 
 _TABLES: Final[Mapping[str, Any]] = tomllib.loads(
@@ -20,8 +19,8 @@ NOT_MODIFIABLE: Final = frozenset[str](_TABLES["not_modifiable"])
 MODIFIABLE: Final = frozenset[str](_TABLES["modifiable"])
 WITHOUT_DEFAULT: Final = frozenset[str](_TABLES["without_default"])
 APPLIED_WHEN_SET: Final = frozenset[str](_TABLES["applied_when_set"])
-SYSTEM_DEFAULTS: Final[Mapping[str, str]] = MappingProxyType(_TABLES["system_defaults"])
-ALLOWED_VALUES: Final[Mapping[str, str]] = MappingProxyType(_TABLES["allowed_values"])
+SYSTEM_DEFAULTS: Final[Mapping[str, str]] = frozendict(_TABLES["system_defaults"])
+ALLOWED_VALUES: Final[Mapping[str, str]] = frozendict(_TABLES["allowed_values"])
 
 
 def has_aws_parameter(name: str) -> bool:

@@ -3,7 +3,6 @@
 import re
 from collections.abc import Iterator, Mapping
 from itertools import product
-from types import MappingProxyType
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
@@ -77,11 +76,11 @@ def _burstable_classes(sizes: Mapping[str, tuple[int, int]]) -> dict[str, tuple[
     }
 
 
-AURORA_CLASSES: Mapping[str, tuple[int, int]] = MappingProxyType(
+AURORA_CLASSES: Mapping[str, tuple[int, int]] = frozendict(
     _burstable_classes(BURSTABLE_SIZES) | _family_classes("r", 8)
 )
 """The vCPUs and bytes of memory of each Aurora instance class."""
-RDS_CLASSES: Mapping[str, tuple[int, int]] = MappingProxyType(
+RDS_CLASSES: Mapping[str, tuple[int, int]] = frozendict(
     {**AURORA_CLASSES, **_burstable_classes(RDS_ONLY_BURSTABLE_SIZES), **_family_classes("m", 4)}
 )
 """The vCPUs and bytes of memory of each instance class of RDS for PostgreSQL."""

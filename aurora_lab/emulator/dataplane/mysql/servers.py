@@ -9,7 +9,6 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from time import sleep
-from types import MappingProxyType
 
 import pymysql
 
@@ -34,7 +33,7 @@ CLONE_TIMEOUT_SECONDS = 3600.0
 CLONE_WAIT_SECONDS = 600.0
 """How long to wait for a running clone operation that a dead region process left behind."""
 _ER_CLONE_TOO_MANY_CONCURRENT_CLONES = 3634
-NO_OPTIONS: Mapping[str, str] = MappingProxyType({})
+NO_OPTIONS: Mapping[str, str] = frozendict()
 REPLICATION_USER = "rdsrepladmin"
 INTERNAL_USERS = (ADMIN_USER, REPLICATION_USER)
 _REPLICA_CONNECTIONS_QUERY = "SELECT id FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'"

@@ -5,7 +5,6 @@ from collections.abc import Mapping
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
-from types import MappingProxyType
 from typing import Any, NamedTuple
 
 from aurora_lab.emulator.controlplane.parameters.aurora import BOTH_LEVELS, CLUSTER_LEVEL
@@ -30,16 +29,16 @@ def load_parameter_table() -> ParameterTable:
     rows = sorted((*data["cluster"], *data["both"]), key=lambda row: str(row["name"]))
     cluster_only_names = {row["name"] for row in data["cluster"]}
     return ParameterTable(
-        MappingProxyType(
+        frozendict(
             {
                 row["name"]: _build_parameter(row, data, cluster_only=row["name"] in cluster_only_names)
                 for row in rows
             }
         ),
-        MappingProxyType({row["name"]: row["most"] for row in rows if "most" in row}),
+        frozendict({row["name"]: row["most"] for row in rows if "most" in row}),
         frozenset(data["decided"]),
         frozenset(data["since_84"]),
-        MappingProxyType(data["values_of_84"]),
+        frozendict(data["values_of_84"]),
     )
 
 
