@@ -156,7 +156,7 @@ class LabCluster:
             self.wait_until_available()
             cluster = self.describe()
             login = {"host": cluster["Endpoint"], **self._token_params(cluster), "dbname": "postgres"}
-            statement = sql.SQL("CREATE DATABASE {}").format(sql.Identifier(name)).as_string()
+            statement = sql.as_string(t"CREATE DATABASE {name:i}")
             query_with_retry(lambda: login, statement, (), QUERY_RETRY_SECONDS)
 
     def add_instance(

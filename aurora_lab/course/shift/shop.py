@@ -95,10 +95,8 @@ class Shop:
             owner.execute(EXTRA_SCHEMA_SQL.encode())
             for column in pizzeria_schema.LOOKUP_COLUMNS.values():
                 owner.execute(pizzeria_schema.CREATE_INDEX_SQL.format(column=column).encode())
-            owner.execute(f"alter role {TABLETS} login password '{self.cluster.login.password}'".encode())
-            owner.execute(
-                f"grant select, insert, update on all tables in schema public to {TABLETS}".encode()
-            )
+            owner.execute(t"alter role {TABLETS:i} login password {self.cluster.login.password:l}")
+            owner.execute(t"grant select, insert, update on all tables in schema public to {TABLETS:i}")
         self.admin_query("vacuum analyze")
         # Use enough guests that a seller falls behind if each lookup has to scan a whole table.
         self._guests = min(

@@ -55,16 +55,17 @@ _SEQUENCES_SQL = """
 """
 
 _WARNING_TRIGGER_NAME = "rds_privileges_not_replicated"
-_WARNING_FUNCTION_SQL = """
-    CREATE OR REPLACE FUNCTION pg_catalog.{}() RETURNS event_trigger LANGUAGE plpgsql AS $$
+_WARNING_FUNCTION_SQL = t"""
+    CREATE OR REPLACE FUNCTION pg_catalog.{_WARNING_TRIGGER_NAME:i}() RETURNS event_trigger LANGUAGE plpgsql AS $$
     BEGIN
         RAISE WARNING 'This % is not replicated to the green environment.', tg_tag
             USING HINT = 'Execute it there, too.';
     END $$
 """
-_WARNING_TRIGGER_SQL = """
-    CREATE EVENT TRIGGER {0} ON ddl_command_end
-    WHEN TAG IN ('GRANT', 'REVOKE', 'ALTER DEFAULT PRIVILEGES') EXECUTE FUNCTION pg_catalog.{0}()
+_WARNING_TRIGGER_SQL = t"""
+    CREATE EVENT TRIGGER {_WARNING_TRIGGER_NAME:i} ON ddl_command_end
+    WHEN TAG IN ('GRANT', 'REVOKE', 'ALTER DEFAULT PRIVILEGES')
+    EXECUTE FUNCTION pg_catalog.{_WARNING_TRIGGER_NAME:i}()
 """
 
 SCHEMA_FINGERPRINT_SQL = read_sql_file("schema_mark.sql")
@@ -132,9 +133,7 @@ class LogicalReplication:
                     "SELECT FROM pg_publication WHERE pubname = %s", (self.name,)
                 )
                 if not publications.fetchall():
-                    connection.execute(
-                        sql.SQL("CREATE PUBLICATION {} FOR ALL TABLES").format(sql.Identifier(self.name))
-                    )
+                    connection.execute(t"CREATE PUBLICATION {self.name:i} FOR ALL TABLES")
                 slot = self.slot_name(oid)
                 slots = connection.execute("SELECT FROM pg_replication_slots WHERE slot_name = %s", (slot,))
                 if not slots.fetchall():
@@ -198,15 +197,9 @@ class LogicalReplication:
             with self._target.connect(database) as connection:
                 if not (rows := connection.execute(_SUBSCRIPTION_SQL, (self.name,)).fetchall()):
                     connection.execute(
-                        sql.SQL(
-                            "CREATE SUBSCRIPTION {} CONNECTION {} PUBLICATION {} WITH (enabled = false, "
-                            "create_slot = false, copy_data = false, synchronous_commit = 'on', slot_name = {})"
-                        ).format(
-                            sql.Identifier(self.name),
-                            sql.Literal(self._source_conninfo(database)),
-                            sql.Identifier(self.name),
-                            sql.Literal(self.slot_name(oid)),
-                        )
+                        t"CREATE SUBSCRIPTION {self.name:i} CONNECTION {self._source_conninfo(database):l} "
+                        t"PUBLICATION {self.name:i} WITH (enabled = false, create_slot = false, copy_data = false, "
+                        t"synchronous_commit = 'on', slot_name = {self.slot_name(oid):l})"
                     )
                     rows = connection.execute(_SUBSCRIPTION_SQL, (self.name,)).fetchall()
                 ((subscription, enabled, _),) = rows
@@ -215,7 +208,7 @@ class LogicalReplication:
                     connection.execute(
                         "SELECT pg_replication_origin_advance(%s, %s::pg_lsn)", (origin, start)
                     )
-                    self._alter_subscription(connection, "ENABLE")
+                    connection.execute(t"ALTER SUBSCRIPTION {self.name:i} ENABLE")
 
     def repoint_subscriptions(self) -> None:
         """Point the target's subscriptions at the source's current writer."""
@@ -224,7 +217,7 @@ class LogicalReplication:
                 cursor = connection.execute(_SUBSCRIPTION_SQL, (self.name,))
                 dsn = self._source_conninfo(database)
                 if any(current_dsn != dsn for _, _, current_dsn in cursor.fetchall()):
-                    self._alter_subscription(connection, "CONNECTION {}", dsn)
+                    connection.execute(t"ALTER SUBSCRIPTION {self.name:i} CONNECTION {dsn:l}")
 
     def lag_bytes(self, up_to_lsn: int | None = None) -> int | None:
         """Return how many bytes of the source's WAL the target hasn't confirmed, up to now or to an LSN.
@@ -253,21 +246,22 @@ class LogicalReplication:
                 connection.transaction(),
             ):
                 for schema, name, value in values:
-                    sequence = sql.Identifier(schema, name).as_string(connection)
-                    connection.execute("SELECT setval(%s::regclass, %s)", (sequence, value))
+                    connection.execute(
+                        t"SELECT setval(format('%I.%I', {schema}::text, {name}::text)::regclass, {value})"
+                    )
 
     def unsubscribe(self) -> None:
         for database in self._target.list_databases():
             with self._target.connect(database) as connection:
                 if connection.execute(_SUBSCRIPTION_SQL, (self.name,)).fetchall():
-                    self._alter_subscription(connection, "DISABLE")
-                    self._alter_subscription(connection, "SET (slot_name = NONE)")
-                    connection.execute(sql.SQL("DROP SUBSCRIPTION {}").format(sql.Identifier(self.name)))
+                    connection.execute(t"ALTER SUBSCRIPTION {self.name:i} DISABLE")
+                    connection.execute(t"ALTER SUBSCRIPTION {self.name:i} SET (slot_name = NONE)")
+                    connection.execute(t"DROP SUBSCRIPTION {self.name:i}")
 
     def unpublish(self) -> None:
         for database, oid in self._source.list_databases().items():
             with self._source.connect(database) as connection:
-                connection.execute(sql.SQL("DROP PUBLICATION IF EXISTS {}").format(sql.Identifier(self.name)))
+                connection.execute(t"DROP PUBLICATION IF EXISTS {self.name:i}")
                 drop_grant_warnings(connection)
                 connection.execute(
                     "SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots "
@@ -292,10 +286,6 @@ class LogicalReplication:
             gssencmode="disable",
             connect_timeout=3,
         )
-
-    def _alter_subscription(self, connection: AdminConnection, change: str, *values: str) -> None:
-        clause = sql.SQL(change).format(*map(sql.Literal, values))
-        connection.execute(sql.SQL("ALTER SUBSCRIPTION {} ").format(sql.Identifier(self.name)) + clause)
 
 
 def drop_deployment_objects(address: Address, password: str) -> None:
@@ -331,11 +321,7 @@ def set_connection_limits(servers: PostgreSqlServers, writer: str, limits: Mappi
     """Set the maximum number of connections by database. With 0, only the administrator can connect."""
     with _Writer(servers, writer).connect("postgres") as connection:
         for database, limit in limits.items():
-            connection.execute(
-                sql.SQL("ALTER DATABASE {} CONNECTION LIMIT {}").format(
-                    sql.Identifier(database), sql.Literal(limit)
-                )
-            )
+            connection.execute(t"ALTER DATABASE {database:i} CONNECTION LIMIT {limit:l}")
 
 
 def terminate_client_sessions(servers: PostgreSqlServers, writer: str) -> int:
@@ -368,11 +354,11 @@ def current_wal_lsn(servers: PostgreSqlServers, writer: str) -> int:
 def install_grant_warnings(connection: AdminConnection) -> None:
     """Install an event trigger that warns that GRANT and REVOKE are not replicated. Idempotent."""
     drop_grant_warnings(connection)
-    for text in (_WARNING_FUNCTION_SQL, _WARNING_TRIGGER_SQL):
-        connection.execute(sql.SQL(text).format(sql.Identifier(_WARNING_TRIGGER_NAME)))
+    connection.execute(_WARNING_FUNCTION_SQL)
+    connection.execute(_WARNING_TRIGGER_SQL)
 
 
 def drop_grant_warnings(connection: AdminConnection) -> None:
     """Remove the event trigger that `install_grant_warnings` creates, if it exists."""
-    for text in ("DROP EVENT TRIGGER IF EXISTS {}", "DROP FUNCTION IF EXISTS pg_catalog.{}()"):
-        connection.execute(sql.SQL(text).format(sql.Identifier(_WARNING_TRIGGER_NAME)))
+    connection.execute(t"DROP EVENT TRIGGER IF EXISTS {_WARNING_TRIGGER_NAME:i}")
+    connection.execute(t"DROP FUNCTION IF EXISTS pg_catalog.{_WARNING_TRIGGER_NAME:i}()")

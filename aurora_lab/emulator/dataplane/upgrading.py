@@ -71,21 +71,6 @@ _UPGRADE_PG_HBA = "local all rdsadmin scram-sha-256\n"
 """Require a password, because other users of this machine could find the socket that `pg_upgrade` uses."""
 FAULTS_FILE = "faults.json"
 """The storage nodes' faults (see `storage_nodes.py`)."""
-_RESTORE_EXTENSION_OWNER_SQL = """
-    WITH given AS (
-        UPDATE pg_extension e SET extowner = r.oid FROM pg_roles r
-        WHERE e.extname = {name} AND r.rolname = {owner} AND NOT r.rolsuper
-        RETURNING e.tableoid, e.oid, e.extowner)
-    INSERT INTO pg_shdepend
-    SELECT d.oid, g.tableoid, g.oid, 0, 'pg_authid'::regclass, g.extowner, 'o'
-    FROM given g, pg_database d WHERE d.datname = current_database()
-"""
-"""Gives an extension back to its owner.
-
-`pg_upgrade` assigns all extensions to the administrator, so their owners could no longer update or drop them.
-
-The catalog is updated directly, because no statement changes an extension's owner.
-"""
 
 
 class UpgradeError(ClusterError):
@@ -270,10 +255,27 @@ def _finalize_data_dir(
     (servers.layout.folder / "delete_old_cluster.sh").unlink(missing_ok=True)
     statements: dict[str, tuple[str, ...]] = {}
     for database, name, owner in extensions:
-        restore_owner = sql.SQL(_RESTORE_EXTENSION_OWNER_SQL).format(name=name, owner=owner).as_string()
+        restore_owner = _restore_extension_owner_sql(name, owner)
         statements[database] = (*statements.get(database, ()), restore_owner)
     statements["postgres"] = (*statements.pop("postgres", ()), "SELECT pg_switch_wal()", "CHECKPOINT")
     _run_on_temp_server(servers, runtime, data, statements)
+
+
+def _restore_extension_owner_sql(name: str, owner: str) -> str:
+    """Return a statement that gives an extension back to its owner.
+
+    `pg_upgrade` assigns all extensions to the administrator, so their owners could no longer update or drop them.
+    The catalog is updated directly, because no statement changes an extension's owner.
+    """
+    return sql.as_string(t"""
+        WITH given AS (
+            UPDATE pg_extension e SET extowner = r.oid FROM pg_roles r
+            WHERE e.extname = {name:l} AND r.rolname = {owner:l} AND NOT r.rolsuper
+            RETURNING e.tableoid, e.oid, e.extowner)
+        INSERT INTO pg_shdepend
+        SELECT d.oid, g.tableoid, g.oid, 0, 'pg_authid'::regclass, g.extowner, 'o'
+        FROM given g, pg_database d WHERE d.datname = current_database()
+    """)
 
 
 def _run_on_temp_server(

@@ -45,7 +45,6 @@ from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
 from aurora_lab.emulator.runtime.base import kill_servers_below
 lazy from aurora_lab.emulator.dataplane.logical_replication import drop_deployment_objects
 
-GRANT_MASTER_ROLE_SQL = "GRANT rds_superuser TO {} WITH ADMIN OPTION"
 IAM_GRANTORS_SQL = """
 SELECT pg_catalog.pg_get_userbyid(grantor) FROM pg_catalog.pg_auth_members
 WHERE roleid = 'rds_iam'::regrole AND pg_catalog.pg_get_userbyid(member) = %s
@@ -184,12 +183,17 @@ def set_password(servers: PostgreSqlServers, writer: str, username: str, passwor
         servers.sessions.cached_connection(writer, PASSWORD_TIMEOUT_SECONDS) as connection,
         connection.transaction(),
     ):
-        verifier = scram_verifier(connection, username, password)
         connection.execute("SET LOCAL synchronous_commit = on")
-        connection.execute(
-            sql.SQL("ALTER ROLE {} PASSWORD {}").format(sql.Identifier(username), sql.Literal(verifier))
-        )
-        connection.execute(sql.SQL(GRANT_MASTER_ROLE_SQL).format(sql.Identifier(username)))
+        _alter_password(connection, username, password)
+        _grant_master_role(connection, username)
+
+
+def _alter_password(connection: AdminConnection, username: str, password: str) -> None:
+    connection.execute(t"ALTER ROLE {username:i} PASSWORD {scram_verifier(connection, username, password):l}")
+
+
+def _grant_master_role(connection: AdminConnection, username: str) -> None:
+    connection.execute(t"GRANT rds_superuser TO {username:i} WITH ADMIN OPTION")
 
 
 def set_iam_login(servers: PostgreSqlServers, writer: str, username: str, enabled: bool) -> None:
@@ -204,17 +208,13 @@ def set_iam_login(servers: PostgreSqlServers, writer: str, username: str, enable
             return
         # Each grantor's grant has to be revoked separately.
         for (grantor,) in connection.execute(IAM_GRANTORS_SQL, (username,)).fetchall():
-            connection.execute(
-                sql.SQL("REVOKE rds_iam FROM {} GRANTED BY {} CASCADE").format(
-                    sql.Identifier(username), sql.Identifier(grantor)
-                )
-            )
+            connection.execute(t"REVOKE rds_iam FROM {username:i} GRANTED BY {grantor:i} CASCADE")
 
 
 def _replace_password_with_iam(connection: AdminConnection, username: str) -> None:
     # With this grantor, the master user can revoke the membership, as on Aurora (FACTS 13.30).
-    for statement in ("GRANT rds_iam TO {} GRANTED BY rds_superuser", "ALTER ROLE {} PASSWORD NULL"):
-        connection.execute(sql.SQL(statement).format(sql.Identifier(username)))
+    connection.execute(t"GRANT rds_iam TO {username:i} GRANTED BY rds_superuser")
+    connection.execute(t"ALTER ROLE {username:i} PASSWORD NULL")
 
 
 def _cancel_promotion(servers: PostgreSqlServers, successor: str) -> None:
@@ -272,9 +272,8 @@ def _reset_admin_password(servers: PostgreSqlServers, writer: str) -> AdminConne
         *single_user_options,
         "template1",
     )
-    servers.runtime.run_tool(
-        layout.folder, *command, stdin=f"ALTER ROLE {ADMIN_USER} PASSWORD '{password}'\n"
-    )
+    statement = sql.as_string(t"ALTER ROLE {ADMIN_USER:i} PASSWORD {password:l}\n")
+    servers.runtime.run_tool(layout.folder, *command, stdin=statement)
     servers.start(record.spec, reader=False)
     connection = _try_password(servers, writer, password)
     if connection is None:
@@ -300,38 +299,30 @@ def _create_initial_objects(
     connection: AdminConnection, master: MasterUser, database: str | None, passwords: Mapping[str, str]
 ) -> None:
     """Create the master user and the first database, then set the passwords of the lab's own users."""
-
-    def run(text: str, *names: str, password: str | None = None) -> None:
-        values: list[sql.Composable] = [sql.Identifier(name) for name in names]
-        if password is not None:
-            values.append(sql.Literal(password))
-        connection.execute(sql.SQL(text).format(*values))
-
     initial_databases = ["postgres", "template1"]
     if database is not None and database not in initial_databases:
         initial_databases.append(database)
         # Outside a transaction, as PostgreSQL requires. An earlier attempt may have created it.
         exists = connection.execute("SELECT FROM pg_database WHERE datname = %s", (database,)).fetchall()
         if not exists:
-            run("CREATE DATABASE {}", database)
+            connection.execute(t"CREATE DATABASE {database:i}")
     with connection.transaction():
         # The master user's password gets the usual number of SCRAM iterations. The lab's own passwords need only one,
         # because they are long and random.
-        run(
-            "CREATE ROLE {} LOGIN CREATEDB CREATEROLE VALID UNTIL 'infinity' PASSWORD {}",
-            master.username,
-            password=scram_verifier(connection, master.username, master.password),
+        connection.execute(
+            t"CREATE ROLE {master.username:i} LOGIN CREATEDB CREATEROLE VALID UNTIL 'infinity'"
         )
-        run(GRANT_MASTER_ROLE_SQL, master.username)
+        _alter_password(connection, master.username, master.password)
+        _grant_master_role(connection, master.username)
         if master.uses_iam:
             _replace_password_with_iam(connection, master.username)
         # As on Aurora, the master user owns a cluster's initial databases, except the administrator's.
         for name in initial_databases:
-            run("ALTER DATABASE {} OWNER TO {}", name, master.username)
+            connection.execute(t"ALTER DATABASE {name:i} OWNER TO {master.username:i}")
         if connection.info.server_version >= 160000:
             connection.execute("SET LOCAL scram_iterations = 1")
         for user, user_password in passwords.items():
-            run("ALTER ROLE {} PASSWORD {}", user, password=scram_verifier(connection, user, user_password))
+            _alter_password(connection, user, user_password)
 
 
 def restore_volume(
@@ -367,9 +358,7 @@ def restore_volume(
         connection, is_bootstrapped = login
         with connection:
             if is_bootstrapped:
-                verifier = scram_verifier(connection, REPLICATION_USER, replication_password)
-                command = sql.SQL("ALTER ROLE {} PASSWORD {}")
-                connection.execute(command.format(sql.Identifier(REPLICATION_USER), sql.Literal(verifier)))
+                _alter_password(connection, REPLICATION_USER, replication_password)
                 drop_deployment_objects(server.address, servers.password)
             ((lsn,),) = connection.execute("SELECT (pg_current_wal_insert_lsn() - '0/0')::bigint")
     finally:

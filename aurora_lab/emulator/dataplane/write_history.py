@@ -132,8 +132,10 @@ def find_writes(
 
 
 def _has_rows_from(connection: psycopg.Connection[Any], schema: str, table: str, periods: str) -> bool:
-    query = sql.SQL("SELECT FROM ONLY {} WHERE xmin::text::int8 <@ {}::int8multirange LIMIT 1")
+    query = (
+        t"SELECT FROM ONLY {schema:i}.{table:i} WHERE xmin::text::int8 <@ {periods:l}::int8multirange LIMIT 1"
+    )
     # Lessons lock their tables on purpose.
     with suppress(psycopg.errors.LockNotAvailable, psycopg.errors.UndefinedTable):
-        return connection.execute(query.format(sql.Identifier(schema, table), periods)).rowcount > 0
+        return connection.execute(query).rowcount > 0
     return False

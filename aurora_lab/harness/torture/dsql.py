@@ -109,7 +109,7 @@ class DsqlWorkload(Workload):
         with self._connect(host) as connection:
             while True:
                 number, newest_timeline = self.history.begin_write()
-                connection.execute(f"INSERT INTO {self._table} VALUES ({number})")
+                connection.execute(t"INSERT INTO {self._table:i} VALUES ({number:l})")
                 self.history.acknowledge(number, CLUSTER_NAME, "1", newest_timeline)
                 yield
 

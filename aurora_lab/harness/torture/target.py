@@ -107,7 +107,7 @@ class TortureTarget(ProgramCluster):
     def create_table(self, table: str) -> None:
         """Create a table for the workload."""
         with self.connect(self.status()["endpoint"]) as connection:
-            connection.execute(f"CREATE TABLE IF NOT EXISTS {table} (n bigint)")
+            connection.execute(t"CREATE TABLE IF NOT EXISTS {table:i} (n bigint)")
 
     def read_rows(self, endpoint: str, table: str) -> list[int]:
         """Return the numbers in the table. May raise one of `client_errors`."""

@@ -11,13 +11,13 @@ from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from functools import cached_property
 from getpass import getuser
 from pathlib import Path
+from string.templatelib import Template
 from typing import Any, NoReturn
 from urllib.parse import unquote, urlsplit
 
 import boto3  # type: ignore[import-untyped]
 import psycopg
 from filelock import FileLock
-from psycopg import sql
 
 from aurora_lab.common.timeouts import wait_or_raise
 from aurora_lab.common.type_aliases import Document, Environment
@@ -209,7 +209,7 @@ class AwsLeaseProvider:
         name = f"aurora_lab_{secrets.token_hex(4)}"
         try:
             with self._lock:
-                self._execute(sql.SQL("CREATE DATABASE {}").format(sql.Identifier(name)))
+                self._execute(t"CREATE DATABASE {name:i}")
         except psycopg.Error as error:
             raise LookupError(
                 f"The test's database can't be created in the cluster of --aurora-url. {error}"
@@ -228,11 +228,11 @@ class AwsLeaseProvider:
 
     def _drop_database(self, name: str) -> None:
         """Drop a database, and the recorder's role if it exists."""
-        self._execute(sql.SQL("DROP DATABASE {} WITH (FORCE)").format(sql.Identifier(name)))
-        if self._execute(sql.SQL("SELECT FROM pg_roles WHERE rolname = {}").format(RECORDER_USER)):
-            self._execute(sql.SQL("DROP ROLE {}").format(sql.Identifier(RECORDER_USER)))
+        self._execute(t"DROP DATABASE {name:i} WITH (FORCE)")
+        if self._execute(t"SELECT FROM pg_roles WHERE rolname = {RECORDER_USER}"):
+            self._execute(t"DROP ROLE {RECORDER_USER:i}")
 
-    def _execute(self, statement: sql.Composed) -> int:
+    def _execute(self, statement: Template) -> int:
         """Run a statement outside the tests' databases and return the number of rows."""
         with psycopg.connect(
             self._url.geturl(), autocommit=True, connect_timeout=CONNECT_TIMEOUT_SECONDS

@@ -9,6 +9,7 @@ from typing import Any
 
 import psycopg
 import pymysql
+from psycopg import sql
 
 from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, Home
 from aurora_lab.common.timeouts import wait_or_raise
@@ -48,9 +49,6 @@ WHERE name = 'thread/sql/one_connection' AND (processlist_db = %s OR thread_id I
     SELECT owner_thread_id FROM performance_schema.metadata_locks WHERE object_schema = %s))"""
 """The clients that use a database or hold a lock in it, whatever their default database is."""
 TOKEN_USER = "app_with_token"
-CREATE_TOKEN_ROLE_SQL = f"""
-DO $$ BEGIN CREATE ROLE {TOKEN_USER} LOGIN; EXCEPTION WHEN duplicate_object THEN NULL; END $$;
-GRANT rds_iam, {{user}} TO {TOKEN_USER}"""
 RECOVERY_TIMEOUT_SECONDS = 30.0
 CONNECTION_ERRORS = (psycopg.Error, pymysql.Error, client.RegionError, OSError)
 
@@ -104,7 +102,10 @@ class LocalLease(Lease):
         self.cleanup.callback(cluster.rds.modify_db_cluster, **params, EnableIAMDatabaseAuthentication=False)
         cluster.rds.modify_db_cluster(**params, EnableIAMDatabaseAuthentication=True)
         cluster.wait_until_healthy()
-        execute_on_writer(cluster, CREATE_TOKEN_ROLE_SQL.format(user=cluster.login.user))
+        statements = t"""
+            DO $$ BEGIN CREATE ROLE {TOKEN_USER:i} LOGIN; EXCEPTION WHEN duplicate_object THEN NULL; END $$;
+            GRANT rds_iam, {cluster.login.user:i} TO {TOKEN_USER:i}"""
+        execute_on_writer(cluster, sql.as_string(statements))
         return TOKEN_USER
 
     def fail_over(self, downtime: float = 0) -> None:
@@ -260,7 +261,7 @@ class LocalLeaseProvider:
     def _drop_database(self, cursor: Any, name: str) -> None:
         """Drop a database, terminating its sessions."""
         if self._engine == POSTGRESQL:
-            cursor.execute(f"DROP DATABASE IF EXISTS {name} WITH (FORCE)")
+            cursor.execute(t"DROP DATABASE IF EXISTS {name:i} WITH (FORCE)")
             return
         # A lock on the reader would keep it from applying the drop, and so from getting the next database.
         with (

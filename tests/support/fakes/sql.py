@@ -46,7 +46,7 @@ def _to_sql(query: Any) -> Sql:
     if isinstance(query, Sql):
         return query
     query = query.decode() if isinstance(query, bytes) else query
-    source = query if isinstance(query, str) else query.as_string()
+    source = query if isinstance(query, str) else psycopg.sql.as_string(query)
     sql = Sql(" ".join(source.split()))
     sql.source = source
     return sql

@@ -103,6 +103,4 @@ class PasswordLeases:
 
 
 def _set_password(connection: psycopg.Connection[Any], user: str, password: str | None) -> None:
-    connection.execute(
-        sql.SQL("ALTER ROLE {} PASSWORD {}").format(sql.Identifier(user), sql.Literal(password))
-    )
+    connection.execute(t"ALTER ROLE {user:i} PASSWORD {password:l}")
