@@ -15,9 +15,9 @@ import base64
 import json
 import re
 from dataclasses import dataclass
-from html import escape
 from pathlib import Path
 
+from aurora_lab.common.html_text import markup
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.lesson_source import LessonSource, SourceError
 from aurora_lab.course.views.failover_player import render_player
@@ -124,7 +124,7 @@ def _render_picture(source: LessonSource, folder: Path, description: str, target
         except OSError, ValueError, LookupError, TypeError:
             return ""
     data = _read_plot(source, target) if target.startswith(PLOT_SCHEME) else _read_png(folder / target)
-    return data and f'<img alt="{escape(description)}" src="data:image/png;base64,{data}">'
+    return data and markup(t'<img alt="{description}" src="data:image/png;base64,{data}">')
 
 
 def _read_png(path: Path) -> str:

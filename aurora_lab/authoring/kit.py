@@ -21,6 +21,7 @@ from aurora_lab.authoring.outline import (
     read_steps,
     strip_citations,
 )
+from aurora_lab.common.html_text import markup
 from aurora_lab.common.type_aliases import LineWriter
 from aurora_lab.common.wording import escape_markdown
 from aurora_lab.course.course_file import Course
@@ -169,8 +170,10 @@ def _slides(source: LessonSource, lesson: Lesson, skipped: Collection[str]) -> I
     ideas = read_ideas(source)
     objectives = "\n".join(f"- {objective}" for objective in front_matter.objectives)
     yield (
-        f"<p class=label>Lesson {front_matter.lesson}</p>"
-        f"<h1>{escape(front_matter.title)}</h1><p>After this lesson, you can:</p>{_render_markdown(objectives)}"
+        markup(
+            t"<p class=label>Lesson {front_matter.lesson}</p>"
+            t"<h1>{front_matter.title}</h1><p>After this lesson, you can:</p>{_render_markdown(objectives):safe}"
+        )
     )
     yield from (_idea_slide(idea) for idea in ideas if idea.position == START)
     wording = read_wording(source)
@@ -195,17 +198,17 @@ def _slides(source: LessonSource, lesson: Lesson, skipped: Collection[str]) -> I
 
 
 def _idea_slide(idea: Idea) -> str:
-    return f"<h2>{escape(idea.title)}</h2>{idea.picture}{_render_markdown(idea.text)}"
+    return markup(t"<h2>{idea.title}</h2>{idea.picture:safe}{_render_markdown(idea.text):safe}")
 
 
 def _task_slide(step: Step, label: str, reworded: str) -> str:
     minutes = f" · {step.minutes} minutes" if step.minutes else ""
     task = reworded or POINTS_UP.sub(r"\1 in the notebook", step.task)
-    return (
-        f"{label} · Your turn{minutes}</p><h2>{escape(step.exercise.title)}</h2>"
-        f"<div class=task>{_render_markdown(task)}</div>"
-        f"<details><summary>For the solution, press A</summary>"
-        f"{MARKDOWN.render(step.solution_block)}</details>"
+    return markup(
+        t"{label:safe} · Your turn{minutes}</p><h2>{step.exercise.title}</h2>"
+        t"<div class=task>{_render_markdown(task):safe}</div>"
+        t"<details><summary>For the solution, press A</summary>"
+        t"{MARKDOWN.render(step.solution_block):safe}</details>"
     )
 
 

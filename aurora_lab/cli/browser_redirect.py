@@ -1,6 +1,5 @@
 """Opens an address that contains a token. Other users can read a browser's command line, so the token isn't on it."""
 
-import html
 import threading
 import webbrowser
 from http import HTTPStatus
@@ -8,6 +7,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 from aurora_lab.common.browser import is_browser_sandboxed
+from aurora_lab.common.html_text import markup
 from aurora_lab.emulator.endpoints.peers import unauthorized_peer_uid
 
 REDIRECT_SECONDS = 60.0
@@ -21,7 +21,7 @@ def open_in_browser(address: str, page: Path) -> None:
     """
     if not is_browser_sandboxed():
         page.touch(mode=0o600)
-        page.write_text(f'<meta http-equiv="refresh" content="0; url={html.escape(address)}">\n')
+        page.write_text(markup(t'<meta http-equiv="refresh" content="0; url={address}">\n'))
         webbrowser.open(page.as_uri())
         return
     redirected = threading.Event()

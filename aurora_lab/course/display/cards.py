@@ -6,6 +6,8 @@ import textwrap
 from dataclasses import dataclass, replace
 from enum import Enum
 
+from aurora_lab.common.html_text import markup
+
 CardRow = tuple[str, str]
 """A label and a text."""
 MimeBundle = dict[str, str]
@@ -79,7 +81,7 @@ class Card:
             )
         if self.rerun_button:
             # Empty, so other front ends show nothing. course_plugins.js puts the button into it.
-            body += f'<div class="aurora-lab-rerun" title="{html.escape(self.rerun_button)}"></div>'
+            body += markup(t'<div class="aurora-lab-rerun" title="{self.rerun_button}"></div>')
         class_attribute = MATHJAX_IGNORE if "$" in body else ""
         return (
             f'<div{class_attribute} style="border-left: 5px solid {color}; padding: 6px 14px; margin: 4px 0; '
@@ -190,12 +192,10 @@ def _punctuate(label: str) -> str:
 
 
 def _html_row(label: str, text: str, symbol: str = "") -> str:
-    prefix = symbol + (
-        f'<span style="opacity: 0.65">{html.escape(_punctuate(label))} </span>' if label else ""
-    )
+    prefix = symbol + (markup(t'<span style="opacity: 0.65">{_punctuate(label)} </span>') if label else "")
     first, *other_lines = text.splitlines() or [""]
     block = (
-        f'<pre style="margin: 4px 0 4px 14px; overflow-x: auto">{html.escape(chr(10).join(other_lines))}</pre>'
+        markup(t'<pre style="margin: 4px 0 4px 14px; overflow-x: auto">{"\n".join(other_lines)}</pre>')
         if other_lines
         else ""
     )

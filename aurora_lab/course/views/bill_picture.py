@@ -2,9 +2,9 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from fractions import Fraction
-from html import escape
 from typing import Final
 
+from aurora_lab.common.html_text import markup
 from aurora_lab.course.display.cards import MimeBundle
 from aurora_lab.course.views.drawing import (
     BACKGROUND_COLOR,
@@ -41,13 +41,13 @@ def bill_svg(bills: Sequence[Bill], comparison: BreakEven | None = None) -> str:
     if comparison is not None and comparison.io_spend:
         parts.append(f"<g transform='translate(0 {top:g})'>{''.join(_draw_break_even_chart(comparison))}</g>")
         top += CHART_HEIGHT + 90
-    title = escape(", ".join(item.title for item in bills))
-    return (
-        f"<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 {WIDTH} {top:g}' width='{WIDTH}' height='{top:g}' "
-        f"role='img' style=\"max-width:100%;height:auto;{THEME_CSS}\" "
-        f"font-family='system-ui, sans-serif'><title>Bill of {title}</title>"
-        f"<rect width='{WIDTH}' height='{top:g}' rx='8' fill='{BACKGROUND_COLOR}'/>"
-        f"{''.join(parts)}</svg>\n"
+    title = ", ".join(item.title for item in bills)
+    return markup(
+        t"<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 {WIDTH} {top:g}' width='{WIDTH}' height='{top:g}' "
+        t"role='img' style=\"max-width:100%;height:auto;{THEME_CSS}\" "
+        t"font-family='system-ui, sans-serif'><title>Bill of {title}</title>"
+        t"<rect width='{WIDTH}' height='{top:g}' rx='8' fill='{BACKGROUND_COLOR}'/>"
+        t"{''.join(parts):safe}</svg>\n"
     )
 
 
@@ -60,7 +60,7 @@ def bill_image(bills: Sequence[Bill], comparison: BreakEven | None = None) -> st
 def bill_mime_bundle(bills: Sequence[Bill], text: str) -> MimeBundle:
     """Return a notebook's output: a bar for each bill, above a text with the amounts."""
     # JupyterLab would take text between two dollar signs for a formula.
-    html = f'{bill_image(bills)}<pre class="mathjax_ignore">{escape(text)}</pre>'
+    html = markup(t'{bill_image(bills):safe}<pre class="mathjax_ignore">{text}</pre>')
     return {"text/plain": text, "text/html": html}
 
 
@@ -83,9 +83,11 @@ def _draw_bars(bills: Sequence[Bill]) -> Iterator[str]:
         for name, cost in item.section_totals().items():
             width = float(cost / max_total) * plot_width
             yield (
-                f"<rect x='{x:.1f}' y='{top:g}' width='{width:.1f}' height='{BAR_HEIGHT}' "
-                f"fill='{SECTION_COLORS[name]}' "
-                f"stroke='{BACKGROUND_COLOR}'><title>{escape(name)} {format_money(cost)}</title></rect>"
+                markup(
+                    t"<rect x='{x:.1f}' y='{top:g}' width='{width:.1f}' height='{BAR_HEIGHT}' "
+                    t"fill='{SECTION_COLORS[name]}' "
+                    t"stroke='{BACKGROUND_COLOR}'><title>{name} {format_money(cost)}</title></rect>"
+                )
             )
             # Label the segment, for people who can't tell the colors apart.
             if width > CHAR_WIDTH * len(name) + 12:

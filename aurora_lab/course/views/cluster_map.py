@@ -1,8 +1,8 @@
 """Renders one response of `GET /_lab/live` as a map, both as a picture and as text. It does no I/O."""
 
 from dataclasses import dataclass
-from html import escape
 
+from aurora_lab.common.html_text import markup
 from aurora_lab.course.display.cards import MimeBundle
 from aurora_lab.course.views import text_map
 from aurora_lab.course.views.drawing import html_image
@@ -34,11 +34,11 @@ class ClusterMap:
         """Return the text and HTML forms by MIME type, as a notebook stores them."""
         html = html_image(self.svg, WIDTH, f"cluster map: {self.text}")
         for title, lines in self.recent_activity:
-            html += f"<details><summary>{title}</summary><pre>{escape(lines)}</pre></details>"
+            html += markup(t"<details><summary>{title}</summary><pre>{lines}</pre></details>")
         if self.failover:
-            title = escape(format_failover_title(self.failover))
-            steps = "".join(f"<li>{escape(step.sentence)}</li>" for step in describe_steps(self.failover))
-            html += f"<details><summary>Steps of the {title}</summary><ol>{steps}</ol></details>"
+            title = format_failover_title(self.failover)
+            steps = "".join(markup(t"<li>{step.sentence}</li>") for step in describe_steps(self.failover))
+            html += markup(t"<details><summary>Steps of the {title}</summary><ol>{steps:safe}</ol></details>")
         return {"text/plain": self.text, "text/html": html}
 
     def _repr_mimebundle_(self, **_: object) -> MimeBundle:

@@ -1,7 +1,8 @@
 """Drawing primitives for maps, bills and plots: theme colors, SVG text and HTML images."""
 
 import base64
-from html import escape
+
+from aurora_lab.common.html_text import markup
 
 TEXT_COLOR = "var(--al-ink)"
 DIM_TEXT_COLOR = "var(--al-dim)"
@@ -37,7 +38,10 @@ def svg_text(
     anchor_attribute = f" text-anchor='{anchor}'" if anchor else ""
     truncated = _truncate_middle(content, chars_that_fit(max_width, size, bold)) if max_width else content
     position = f"x='{round(x, 1):g}' y='{round(y, 1):g}'"
-    return f"<text {position} font-size='{size}'{weight} fill='{color}'{anchor_attribute}>{escape(truncated)}</text>"
+    return markup(
+        t"<text {position:safe} font-size='{size}'{weight:safe} fill='{color}'{anchor_attribute:safe}>"
+        t"{truncated}</text>"
+    )
 
 
 def chars_that_fit(max_width: float, size: int, bold: bool = False) -> float:
@@ -61,7 +65,7 @@ def html_image(content: str | bytes, width: int, alt_text: str, subtype: str = "
     text. An image is always shown.
     """
     data = base64.b64encode(content.encode() if isinstance(content, str) else content).decode()
-    return (
-        f'<img alt="{escape(alt_text)}" width="{width}" style="{IMAGE_STYLE}" '
-        f'src="data:image/{subtype};base64,{data}">'
+    return markup(
+        t'<img alt="{alt_text}" width="{width}" style="{IMAGE_STYLE}" '
+        t'src="data:image/{subtype};base64,{data}">'
     )

@@ -4,9 +4,9 @@ The steps are a group of radio buttons, and CSS shows the checked one. So the ar
 a script.
 """
 
-from html import escape
 from pathlib import Path
 
+from aurora_lab.common.html_text import markup
 from aurora_lab.course.views.failover_steps import (
     Recording,
     describe_steps,
@@ -22,12 +22,13 @@ def render_player(recording: Recording, width: int = WIDTH) -> str:
     """Return the HTML on one line. It needs PLAYER_CSS_FILE, and the variables of `drawing.THEME_CSS`."""
     parts = []
     for number, step in enumerate(describe_steps(recording), start=1):
-        sentence = escape(step.sentence)
         parts.append(
-            f'<label><input type="radio" name="step" aria-label="{number} {step.title}: {sentence}"'
-            f"{' checked' if number == 1 else ''}>{number} {step.title}</label>"
-            f"<div><p><span>{step.elapsed}</span> {sentence}</p>"
-            f'<div aria-hidden="true">{step.render_svg(width)}</div></div>'
+            markup(
+                t'<label><input type="radio" name="step" aria-label="{number} {step.title}: {step.sentence}"'
+                t"{' checked' if number == 1 else ''}>{number} {step.title}</label>"
+                t"<div><p><span>{step.elapsed}</span> {step.sentence}</p>"
+                t'<div aria-hidden="true">{step.render_svg(width):safe}</div></div>'
+            )
         )
     event = name_event(recording)
     # FACTS 4.8

@@ -10,9 +10,9 @@ Text and background use the notebook's theme. Lines have colors of medium lightn
 
 import re
 from collections.abc import Sequence
-from html import escape
 from textwrap import wrap
 
+from aurora_lab.common.html_text import markup
 from aurora_lab.course.views import map_model, map_scaling, text_map
 from aurora_lab.course.views.drawing import BACKGROUND_COLOR, TEXT_COLOR, THEME_CSS, chars_that_fit, svg_text
 from aurora_lab.course.views.map_model import CUSTOM, GLOBAL, PROXY, READER, WRITER, EndpointRoute, LiveState
@@ -140,11 +140,11 @@ def _draw_link(link: Replication, path: str, tip: Point, *, points_down: bool) -
     color = _link_color(link)
     x, y = tip
     head = f"M {x:.1f} {y:g} l -7 {-ARROW_HEAD if points_down else ARROW_HEAD} h 14 z"
-    return (
-        f"<g class='al-replication' data-from='{escape(link.source['id'])}' data-to='{escape(link.target['id'])}'>"
-        f"<title>{escape(text_map.format_replication(link))}</title>"
-        f"<path d='{path}' fill='none' stroke='{color}' stroke-width='{2 if link.stop_reason else 4}' "
-        f"stroke-dasharray='{'3 3' if link.stop_reason else 'none'}'/><path d='{head}' fill='{color}'/></g>"
+    return markup(
+        t"<g class='al-replication' data-from='{link.source['id']}' data-to='{link.target['id']}'>"
+        t"<title>{text_map.format_replication(link)}</title>"
+        t"<path d='{path}' fill='none' stroke='{color}' stroke-width='{2 if link.stop_reason else 4}' "
+        t"stroke-dasharray='{'3 3' if link.stop_reason else 'none'}'/><path d='{head}' fill='{color}'/></g>"
     )
 
 
@@ -344,7 +344,7 @@ def _draw_routes(
     color = COLORS[route.kind]
     x = pill[0] + pill[2] / 2
     y = pill[1] + PILL_HEIGHT
-    markup = _draw_rect(pill, 12, HIGHLIGHT) if is_highlighted else ""
+    svg = _draw_rect(pill, 12, HIGHLIGHT) if is_highlighted else ""
     for name in filter(boxes.__contains__, route.instances):
         (left, top, width, _), level = boxes[name]
         if level:
@@ -358,12 +358,12 @@ def _draw_routes(
             head = f"M {end - 4.5:.1f} {top - 8:g} l 4.5 8 l 4.5 -8 z"
         curve = f"C {x:.1f} {zones_top - 4:g} {end:.1f} {y + 4:g} {end:.1f} {zones_top + 3:g}"
         path = f"d='M {x:.1f} {y:g} {curve} {tail}'"
-        markup += f"<path {path} {HIGHLIGHT}/>" if is_highlighted else ""
-        markup += (
-            f"<path class='al-{route.kind} al-arrow' data-to='{escape(name)}' {path} fill='none' stroke='{color}' "
-            f"stroke-width='2' stroke-dasharray='{DASHES[route.kind]}'/><path d='{head}' fill='{color}'/>"
+        svg += f"<path {path} {HIGHLIGHT}/>" if is_highlighted else ""
+        svg += markup(
+            t"<path class='al-{route.kind} al-arrow' data-to='{name}' {path:safe} fill='none' stroke='{color}' "
+            t"stroke-width='2' stroke-dasharray='{DASHES[route.kind]}'/><path d='{head}' fill='{color}'/>"
         )
-    return markup
+    return svg
 
 
 def _draw_proxy(route: EndpointRoute, pill: Rect, proxy: LiveState) -> str:
@@ -373,9 +373,11 @@ def _draw_proxy(route: EndpointRoute, pill: Rect, proxy: LiveState) -> str:
     x = left + width / 2
     color = COLORS[PROXY]
     clients, *pool = text_map.format_proxy_load(proxy)
-    markup = (
-        f"<g class='al-proxy' data-id='{escape(route.name)}'>"
-        f"<title>{escape(route.label)} points to {escape(route.target_text)}</title>"
+    svg = (
+        markup(
+            t"<g class='al-proxy' data-id='{route.name}'>"
+            t"<title>{route.label} points to {route.target_text}</title>"
+        )
         + _draw_panel((left, top, width, 22), 7, NEUTRAL_COLOR, 1.5)
         + svg_text(x, top + 15, clients, FONT_SIZE, anchor="middle")
         + f"<path d='M {x:.1f} {top + 22:g} v 8' stroke='{color}' stroke-width='2'/>"
@@ -385,8 +387,8 @@ def _draw_proxy(route: EndpointRoute, pill: Rect, proxy: LiveState) -> str:
     for number, line in enumerate([route.label, *pool]):
         fitted = _abbreviate(line, chars_that_fit(width - 6, FONT_SIZE))
         y = top + 53 + number * LINE_HEIGHT
-        markup += svg_text(x, y, fitted, FONT_SIZE, bold=not number, max_width=width - 6, anchor="middle")
-    return markup + "</g>"
+        svg += svg_text(x, y, fitted, FONT_SIZE, bold=not number, max_width=width - 6, anchor="middle")
+    return svg + "</g>"
 
 
 def _draw_endpoint(route: EndpointRoute, pill: Rect) -> str:
@@ -396,7 +398,7 @@ def _draw_endpoint(route: EndpointRoute, pill: Rect) -> str:
     max_width = pill[2] - 6
     label = route.label if len(route.label) <= chars_that_fit(max_width, FONT_SIZE) else route.name
     return (
-        f"<g><title>{escape(route.label)} points to {escape(route.target_text)}</title>"
+        markup(t"<g><title>{route.label} points to {route.target_text}</title>")
         + _draw_panel(pill, 12, color if route.instances else NEUTRAL_COLOR, 1.5, DASHES[route.kind])
         + svg_text(x, y - 8, label, FONT_SIZE, max_width=max_width, anchor="middle")
         + "</g>"
@@ -488,9 +490,11 @@ def _draw_box(rect: Rect, server: LiveState, name: Sequence[str], lines: Sequenc
     left, top, width, height = rect
     status = map_model.instance_status(server)
     color = ERROR_COLOR if status in FAILURE_STATUSES else COLORS[server["role"]]
-    markup = (
-        f"<g class='al-box al-{server['role']}' data-id='{escape(server['id'])}' data-status='{escape(status)}'>"
-        f"<title>{escape(', '.join([server['id'], *text_map.instance_lines(server)]))}</title>"
+    svg = (
+        markup(
+            t"<g class='al-box al-{server['role']}' data-id='{server['id']}' data-status='{status}'>"
+            t"<title>{', '.join([server['id'], *text_map.instance_lines(server)])}</title>"
+        )
         + (_draw_rect(rect, 7, HIGHLIGHT) if server.get("note") else "")
         + _draw_panel(
             rect,
@@ -502,14 +506,14 @@ def _draw_box(rect: Rect, server: LiveState, name: Sequence[str], lines: Sequenc
     )
     for number, line in enumerate([*name, *lines], start=1):
         y = top + 2 + number * LINE_HEIGHT
-        markup += svg_text(left + 7, y, line, FONT_SIZE, bold=number <= len(name), max_width=width - 10)
+        svg += svg_text(left + 7, y, line, FONT_SIZE, bold=number <= len(name), max_width=width - 10)
     if gauge := map_scaling.find_capacity_gauge(server):
-        markup += _draw_gauge(
+        svg += _draw_gauge(
             gauge, (left + 7, top + height - GAUGE_HEIGHT - GAP, width - 14, GAUGE_HEIGHT), "ACUs"
         )
     if status in FAILURE_STATUSES:
-        markup += _draw_cross(left + width - 3, top + 1, ERROR_COLOR)
-    return markup + "</g>"
+        svg += _draw_cross(left + width - 3, top + 1, ERROR_COLOR)
+    return svg + "</g>"
 
 
 def _draw_cross(x: float, y: float, color: str) -> str:
@@ -577,7 +581,7 @@ def _draw_disk(rect: Rect, server: LiveState, *, is_behind: bool) -> str:
     lines = ["its own disk" if chars_that_fit(width, FONT_SIZE) > 12 else "disk", *filter(None, [state])]
     first_line = top + height / 2 + 12 - LINE_HEIGHT * len(lines) / 2
     return (
-        f"<g class='al-disk' data-id='{escape(server['id'])}'><title>disk of {escape(server['id'])}</title>"
+        markup(t"<g class='al-disk' data-id='{server['id']}'><title>disk of {server['id']}</title>")
         + _draw_panel(rect, 7, color, 1.5)
         + "".join(
             svg_text(
@@ -653,8 +657,9 @@ def _draw_storage_nodes(canvas: _Canvas, nodes: Sequence[LiveState]) -> None:
             lines = [f"{label} {node['state']}", scl] if is_detailed else [label]
             color, dashes = (ERROR_COLOR, "4 2") if symbol == "✗" else (STORAGE_COLOR, "none")
             canvas.parts.append(
-                f"<g class='al-node' data-id='{escape(node['id'])}'>"
-                f"<title>{escape(node['id'])} {escape(node['state'])}</title>"
+                markup(
+                    t"<g class='al-node' data-id='{node['id']}'><title>{node['id']} {node['state']}</title>"
+                )
                 + _draw_panel((middle - width / 2, top, width, height), 5, color, 1 + (symbol == "✗"), dashes)
                 + "".join(
                     svg_text(middle, top + number * 14, line, 11, max_width=width, anchor="middle")

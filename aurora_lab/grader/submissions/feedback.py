@@ -3,13 +3,13 @@
 Each learner gets a page for the whole term. Each platform gets a zip with each learner's feedback on the assignment.
 """
 
-import html
 import re
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from aurora_lab.common.html_text import markup
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.shift.record import SHIFT_LESSON_NUMBER, SHIFT_TITLE
 from aurora_lab.grader.counting import format_breakdown, format_points, is_counted
@@ -124,8 +124,8 @@ def _build_feedback(
     with_points = {grade.attempt.lesson for grade in grades}
     for submission in submissions:
         if submission.trouble:
-            name = html.escape(Path(submission.name).name)
-            heading = f"<p><b>{name}</b></p>" if submission.is_stray else f"<h2>{name}</h2>"
+            name = Path(submission.name).name
+            heading = markup(t"<p><b>{name}</b></p>" if submission.is_stray else t"<h2>{name}</h2>")
             has_points = submission.expected_lesson in with_points
             assignment = assignments.first_part(submission.expected_lesson)
             if not has_points and (entered := assignment.marks.get(student)):
@@ -134,7 +134,7 @@ def _build_feedback(
             label = "Not checked automatically" if has_points else "Not graded"
             # A file with a digest was readable, so the learner has nothing to correct.
             advice = "" if has_points or submission.digest else HAND_IN_ADVICE
-            sections.append(f"{heading}\n<p>{label}: {html.escape(submission.trouble)}</p>\n{advice}")
+            sections.append(markup(t"{heading:safe}\n<p>{label}: {submission.trouble}</p>\n{advice:safe}"))
     return Feedback(student, sections)
 
 
@@ -159,13 +159,15 @@ def _describe_mark(total: AssignmentGrade, *, is_canvas: bool) -> str:
 def _render_total(total: AssignmentGrade, mark: str) -> str:
     label = total.assignment.label.capitalize()
     if not total.is_complete:
-        return f"<h2>{label}</h2>\n<p>A file could not be graded, so your teacher decides on your mark.</p>"
-    heading = f"<h2>{label} together: {format_points(total.points)} of {total.of} points</h2>"
+        return markup(
+            t"<h2>{label}</h2>\n<p>A file could not be graded, so your teacher decides on your mark.</p>"
+        )
+    heading = markup(t"<h2>{label} together: {format_points(total.points)} of {total.of} points</h2>")
     return f"{heading}\n{_render_mark(mark)}"
 
 
 def _render_mark(mark: str) -> str:
-    return f"<p><b>Your mark in the gradebook: {html.escape(mark)}.</b></p>" if mark else ""
+    return markup(t"<p><b>Your mark in the gradebook: {mark}.</b></p>") if mark else ""
 
 
 def _render_overview(totals: Sequence[AssignmentGrade], marks: Mapping[str, str]) -> str:
@@ -188,7 +190,7 @@ def _render_overview(totals: Sequence[AssignmentGrade], marks: Mapping[str, str]
                 "" if grade.is_marked_by_hand else ", ".join(missed),
                 f"{mark} (for {total.assignment.label})" if mark and total.assignment.joint_lessons else mark,
             )
-            rows.append("".join(f"<td>{html.escape(cell)}</td>" for cell in cells[:width]))
+            rows.append("".join(markup(t"<td>{cell}</td>") for cell in cells[:width]))
     return f"<table>{''.join(f'<tr>{row}</tr>' for row in rows)}</table>"
 
 
@@ -217,7 +219,7 @@ def _render_lesson_summary(grade: FinalGrade, mark: str) -> str:
         lines.append(f"<p>No notebook of this lesson was graded.</p>\n{HAND_IN_ADVICE}")
     if suffix:
         counted = [name for name in max_points if is_counted(name, grade.counted)]
-        lines.append(f"<p>These exercises count: {', '.join(counted)}.</p>")
+        lines.append(markup(t"<p>These exercises count: {', '.join(counted)}.</p>"))
     for change in grade.changes:
         before = earned.get(change.target, 0)
         text = f"{change.target}: {format_points(before + change.points)} instead of {before}."
@@ -227,11 +229,11 @@ def _render_lesson_summary(grade: FinalGrade, mark: str) -> str:
             text = "This lesson was marked by hand, so the checks don't decide its points."
         elif not change.points:
             if change.reason:
-                lines.append(f"<p>Your teacher's note on {change.target}: {html.escape(change.reason)}</p>")
+                lines.append(markup(t"<p>Your teacher's note on {change.target}: {change.reason}</p>"))
             continue
         elif change.target == lesson:
             text = f"{round(change.points, 2):+g} points."
-        lines.append(f"<p>Changed by your teacher. {text} {html.escape(change.reason)}</p>")
+        lines.append(markup(t"<p>Changed by your teacher. {text} {change.reason}</p>"))
     return "\n".join(lines)
 
 
@@ -249,7 +251,7 @@ def _render_attempts(
             f"{name}: {earned} of {max_points.get(name, earned)}"
             for name, earned in grade.attempt.exercises.items()
         )
-        yield f"<p>An earlier file counts, of which only the points are kept. {points}.</p>"
+        yield markup(t"<p>An earlier file counts, of which only the points are kept. {points}.</p>")
     for submission in counted:
         yield _render_attempt(submission, "This one counts." if grade.attempt_count > 1 else "", grade)
     for submission in submissions:
@@ -259,14 +261,14 @@ def _render_attempts(
 
 def _render_attempt(submission: Submission, remark: str, grade: FinalGrade | None = None) -> str:
     """Render one submitted file with the results of its exercises. `grade` is given if this attempt counts."""
-    details = [html.escape(Path(submission.name).name), *(["handed in late"] if submission.late else [])]
+    details = [Path(submission.name).name, *(["handed in late"] if submission.late else [])]
     if remark:
         details.append(f"{submission.format_score()} from the checks. {remark}")
-    lines = [f"<p>{', '.join(details)}</p>"]
+    lines = [markup(t"<p>{', '.join(details)}</p>")]
     if submission.mismatch_warning:
-        lines.append(f"<p><b>Is this the right file? {html.escape(submission.mismatch_warning)}</b></p>")
+        lines.append(markup(t"<p><b>Is this the right file? {submission.mismatch_warning}</b></p>"))
     if submission.newer:
-        lines.append(f"<p>A newer file could not be graded: {html.escape(submission.newer)}</p>")
+        lines.append(markup(t"<p>A newer file could not be graded: {submission.newer}</p>"))
     return "\n".join([*lines, *(_render_exercise(result, grade) for result in submission.results)])
 
 
@@ -275,8 +277,8 @@ def _render_exercise(result: Result, grade: FinalGrade | None) -> str:
     card = (_adjusted_card(result, grade) if grade else _result_card(result))._repr_html_()
     if not result.answer:
         return card
-    printed = f"<div>It printed:</div><pre>{html.escape(result.printed)}</pre>" if result.printed else ""
-    answer = f"<summary>Your answer</summary><pre>{html.escape(result.answer)}</pre>{printed}"
+    printed = markup(t"<div>It printed:</div><pre>{result.printed}</pre>") if result.printed else ""
+    answer = markup(t"<summary>Your answer</summary><pre>{result.answer}</pre>{printed:safe}")
     return f"{card}\n<details{'' if result.passed else ' open'}>{answer}</details>"
 
 

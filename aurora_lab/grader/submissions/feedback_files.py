@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from io import BytesIO
 from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
 
+from aurora_lab.common.html_text import markup
 from aurora_lab.course.display.cards import MATHJAX_IGNORE
 from aurora_lab.course.formats import notebooks
 from aurora_lab.grader.report import Submission
@@ -57,9 +58,9 @@ def _render_notebook(feedback: Feedback) -> str:
     notebook = notebooks.new_notebook()
     # Without a kernel's name, JupyterLab covers the feedback with a dialog.
     notebook.metadata["kernelspec"] = dict(notebooks.KERNELSPEC)
-    heading = (
-        f"<h1>Feedback for {html.escape(feedback.student)}</h1>"
-        "<p>Canvas has named this file after your upload. Don't save it over your own notebook.</p>"
+    heading = markup(
+        t"<h1>Feedback for {feedback.student}</h1>"
+        t"<p>Canvas has named this file after your upload. Don't save it over your own notebook.</p>"
     )
     for number, section in enumerate([heading, *feedback.sections]):
         # A blank line would end Markdown's HTML block, and JupyterLab would treat `$` and `\` as math even inside it.
@@ -72,7 +73,7 @@ def _render_notebook(feedback: Feedback) -> str:
 
 def _render_comments(feedback: Feedback) -> str:
     """Render plain text that is also a Python file."""
-    page = "\n".join([f"Feedback for {html.escape(feedback.student)}", *feedback.sections])
+    page = "\n".join([markup(t"Feedback for {feedback.student}"), *feedback.sections])
     page = re.sub(r"</(?:div|p|h\d|tr|pre|summary)>\n?", "\n", page)
     text = html.unescape(re.sub(r"<[^>]*>", "", re.sub(r"</(?:t[hd]|span|b)>", " ", page)))
     return "".join(f"# {line}".rstrip() + "\n" for line in text.splitlines())
