@@ -18,6 +18,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from aurora_lab.common.lab_events import ZoneEvent, parse_fault_event
+from aurora_lab.common.wording import join_names
 from aurora_lab.course.exercises import Evidence, Exercise, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import Document, RegionView, SqlError
 lazy from aurora_lab.models.plan_bills import PlanBills, bill_plan
@@ -189,8 +190,7 @@ def count_connections(region: RegionView, host: str, since: datetime | None = No
 
 def format_names(names: Iterable[str]) -> str:
     """Return the sorted names as in "a, b and c", or "none"."""
-    *first, last = sorted(names) or ["none"]
-    return f"{', '.join(first)} and {last}" if first else last
+    return join_names(sorted(names)) or "none"
 
 
 def format_counts(counts: Counter[str]) -> str:

@@ -20,7 +20,7 @@ from aurora_lab.common.environment import CA_VARIABLES, PROXY_VARIABLES
 from aurora_lab.common.learner_folders import TEACHER_USER
 from aurora_lab.common.ports import find_free_port, is_port_free
 from aurora_lab.common.timeouts import wait_until
-from aurora_lab.course.formats.notebooks import decode_text
+from aurora_lab.common.user_text import decode_text
 from aurora_lab.course.places import COURSE_ENV_VAR, find_places
 from aurora_lab.emulator.controlplane.release import PACKAGE_DIR
 from aurora_lab.workshop.accounts import run_tool

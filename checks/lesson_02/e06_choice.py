@@ -1,5 +1,6 @@
 from datetime import datetime
 
+from aurora_lab.common.wording import join_names
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
@@ -169,7 +170,7 @@ def _verify_setups(evidence: Evidence) -> str:
         if any(price < dollars and required <= other for price, other in SETUPS.values()):
             raise Mistake("too-expensive", seen, expected)
         choices.append(f"`{name}` for the {customer}")
-    return f"You chose {', '.join(choices[:-1])} and {choices[-1]}. "
+    return f"You chose {join_names(choices)}. "
 
 
 def _unix_epoch() -> datetime:

@@ -7,6 +7,7 @@ from typing import Any
 
 from aurora_lab.common.lab_events import NodeEvent, ZoneEvent, parse_fault_event
 from aurora_lab.common.timeouts import wait_until
+from aurora_lab.common.wording import join_names
 from aurora_lab.course.exercises import Evidence, Mistake, need
 from aurora_lab.course.region_view import Connection, Document, RegionView
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
@@ -164,8 +165,7 @@ def probed_node_counts(
 
 def describe_down(nodes: frozenset[str]) -> str:
     """Return a clause such as "c1 and c2 were down"."""
-    *others, last = sorted(nodes) or ["no storage node"]
-    return f"{', '.join(others)} and {last} were down" if others else f"{last} was down"
+    return f"{join_names(sorted(nodes)) or 'no storage node'} {'were' if len(nodes) > 1 else 'was'} down"
 
 
 def describe_probes(counts: set[int]) -> str:

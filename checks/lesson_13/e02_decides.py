@@ -1,6 +1,7 @@
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
+from aurora_lab.common.wording import join_names
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
@@ -167,7 +168,7 @@ def _verify_cheapest(evidence: Evidence) -> str:
         if costs[setup] > min(costs.values()):
             raise Mistake("too-expensive", f"{seen}, which costs ${costs[setup]:,.0f} a month.", expected)
         results.append(f"`{setup}` for the {customer} (${costs[setup]:.0f})")
-    return f" The cheapest setups are {', '.join(results[:-1])} and {results[-1]}."
+    return f" The cheapest setups are {join_names(results)}."
 
 
 def _first_wrong_line(table: Any) -> str:

@@ -8,6 +8,7 @@ import re
 from pathlib import Path
 from typing import Any
 
+from aurora_lab.common.user_text import decode_text
 from aurora_lab.course.formats import light_schema  # noqa: F401 - must precede any import of jsonschema
 from aurora_lab.course.formats.last_save import read_last_save
 
@@ -58,14 +59,6 @@ def read(path: Path, *, is_open: bool = False) -> Notebook:
     except ValueError as error:
         reason = " ".join(str(error).split())[:160]
         raise NotebookError(f"{path.name} is not a notebook (Jupyter saves it as JSON): {reason}") from error
-
-
-def decode_text(content: bytes) -> str:
-    """Decode UTF-8 or UTF-16, with or without a byte order mark, and normalize line endings.
-
-    Raises UnicodeDecodeError.
-    """
-    return _normalize_newlines(content.decode(json.detect_encoding(content)))
 
 
 def _normalize_newlines(text: str) -> str:

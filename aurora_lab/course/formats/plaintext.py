@@ -8,6 +8,7 @@ shell lines, as a learner would type them in a terminal.
 import re
 from pathlib import Path
 
+from aurora_lab.common.user_text import decode_text
 from aurora_lab.course.formats import explanations, notebooks
 from aurora_lab.course.formats.lesson_source import GIVEN, REAL_AWS, ROLE_BY_MARKER
 from aurora_lab.course.formats.notebooks import Notebook
@@ -101,5 +102,5 @@ def replace_answer(text: str, exercise: str, source: str) -> str:
 def read_lesson_file(path: Path, *, is_open: bool = False) -> Notebook:
     """Read an .ipynb or .py notebook. Raise NotebookError if it is invalid."""
     if path.suffix == ".py":
-        return text_to_notebook(path.read_text(encoding="utf-8-sig", errors="replace"))
+        return text_to_notebook(decode_text(path.read_bytes(), errors="replace"))
     return notebooks.read(path, is_open=is_open)

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from aurora_lab.common.atomic_write import write_atomically
+from aurora_lab.common.user_text import decode_text
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.cell_roles import OWN, place_cells
 from aurora_lab.course.formats.editions import find_original
@@ -58,7 +59,7 @@ class LessonFileWatcher:
         answers = {notebooks.cell_mark(cell).get("id"): cell for cell in original.cells}
         cell_id = f"answer-{exercise.replace('.', '-')}"
         if self.is_text:
-            text = notebooks.decode_text(self.path.read_bytes())
+            text = decode_text(self.path.read_bytes())
             write_atomically(self.path, replace_answer(text, exercise, answers[cell_id].source))
         else:
             notebook = notebooks.read(self.path)
@@ -82,7 +83,7 @@ class LessonFileWatcher:
             notebook = notebooks.read(self.path)
         else:
             try:
-                notebook = text_to_notebook(notebooks.decode_text(self.path.read_bytes()))
+                notebook = text_to_notebook(decode_text(self.path.read_bytes()))
             except (OSError, UnicodeDecodeError) as error:
                 raise NotebookError(f"{self.path} cannot be read: {error}") from error
         return [

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.common.type_aliases import Document
+from aurora_lab.common.wording import join_names
 from aurora_lab.grader.counting import (
     ALL,
     CORE,
@@ -87,8 +88,7 @@ class Assignment:
     @property
     def label(self) -> str:
         """`lesson 05`, or `lessons 05 and 06`."""
-        *others, last = self.lessons
-        return f"lessons {', '.join(others)} and {last}" if others else f"lesson {last}"
+        return f"{'lessons' if self.lessons[1:] else 'lesson'} {join_names(self.lessons)}"
 
     @property
     def rule(self) -> CountRule:

@@ -30,8 +30,8 @@ FORMULA_PREFIXES = ("=", "+", "-", "@", "\t", "\r", "\n", "\uff1d", "\uff0b", "\
 """Characters that start a spreadsheet formula. The last four are the full-width forms of Asian keyboards."""
 WORKBOOK_SIGNATURES = (b"PK", b"\xd0\xcf\x11\xe0")
 BOM = "\ufeff"
-CP1252_ERROR_HANDLER = "aurora-lab-windows"
-"""The name under which `_fall_back_to_cp1252` is registered with `codecs`."""
+CP1252 = "".join(bytes([byte]).decode("cp1252", "ignore") or chr(byte) for byte in range(256))
+"""Windows-1252 as Windows has it. Python's codec refuses five bytes, which must survive if the code page is another."""
 
 EXTRA_CELLS_MESSAGE = (
     "the row has more cells than the header. Put quotes around a name, number or text that contains “{}”, or remove "
@@ -71,8 +71,9 @@ class CsvDialect:
         text.write(f"sep={self.separator}\r\n" if self.has_separator_line else "")
         csv.writer(text, delimiter=self.separator).writerows(rows)
         try:
-            errors = CP1252_ERROR_HANDLER if self.encoding == "cp1252" else "strict"
-            return f"{BOM if self.has_bom else ''}{text.getvalue()}".encode(self.encoding, errors)
+            if self.encoding == "cp1252":
+                return codecs.charmap_encode(text.getvalue(), "strict", codecs.charmap_build(CP1252))[0]
+            return f"{BOM if self.has_bom else ''}{text.getvalue()}".encode(self.encoding)
         except UnicodeEncodeError:
             return text.getvalue().encode("utf-8-sig")
 
@@ -194,19 +195,19 @@ def _read_and_decode(path: Path) -> tuple[str, CsvDialect]:
         raise TableError(f"{path} is larger than {MAX_TABLE_BYTES // 1_000_000} MB.")
     if content.startswith(WORKBOOK_SIGNATURES):
         raise TableError(f"{path} is a spreadsheet workbook. Save it as CSV.")
-    try:
-        text = content.decode(json.detect_encoding(content))
-        dialect = _detect_unicode_dialect(content)
-    except UnicodeDecodeError:
-        text = content.decode("utf-8", CP1252_ERROR_HANDLER)
-        is_mixed = not content.decode("utf-8", "ignore").isascii()
-        dialect = DEFAULT_DIALECT if is_mixed else CsvDialect(encoding="cp1252", has_bom=False)
-    return text.removeprefix(BOM).replace("\0", ""), dialect
-
-
-def _detect_unicode_dialect(content: bytes) -> CsvDialect:
-    """Return the dialect for the encoding of a UTF-8, UTF-16 or UTF-32 file."""
     encoding = json.detect_encoding(content)
+    try:
+        text = content.decode(encoding)
+    except UnicodeDecodeError:
+        # Excel has saved the file as Windows-1252, or somebody has appended such a line to UTF-8.
+        escaped = content.decode("utf-8", "surrogateescape")
+        text = escaped.translate(dict(enumerate(CP1252, start=0xDC00)))
+        encoding = "cp1252" if content.decode("utf-8", "ignore").isascii() else "utf-8-sig"
+    return text.removeprefix(BOM).replace("\0", ""), _choose_dialect(content, encoding)
+
+
+def _choose_dialect(content: bytes, encoding: str) -> CsvDialect:
+    """Return the dialect that writes a file back in its encoding and byte order."""
     if encoding in ("utf-16", "utf-32"):
         return CsvDialect(encoding=f"{encoding}-{'le' if content.startswith(codecs.BOM_UTF16_LE) else 'be'}")
     if encoding == "utf-8-sig":
@@ -214,18 +215,3 @@ def _detect_unicode_dialect(content: bytes) -> CsvDialect:
     return CsvDialect(
         encoding="ascii" if encoding == "utf-8" and content.isascii() else encoding, has_bom=False
     )
-
-
-def _fall_back_to_cp1252(error: UnicodeError) -> tuple[str | bytes, int]:
-    """Decode bytes that aren't UTF-8 as Windows-1252, whether they are the whole file or a pasted line.
-
-    The five bytes that Windows-1252 lacks survive a round trip, because the file may be in another code page.
-    """
-    if isinstance(error, UnicodeEncodeError):
-        return error.object[error.start : error.end].encode("latin-1"), error.end
-    assert isinstance(error, UnicodeDecodeError)
-    byte = error.object[error.start : error.start + 1]
-    return byte.decode("cp1252", "ignore") or byte.decode("latin-1"), error.start + 1
-
-
-codecs.register_error(CP1252_ERROR_HANDLER, _fall_back_to_cp1252)

@@ -9,6 +9,7 @@ from datetime import datetime
 from itertools import product
 from pathlib import Path
 
+from aurora_lab.common.user_text import decode_text
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.cell_matching import detect_lesson, read_shift_seed
 from aurora_lab.course.formats.notebooks import Notebook, NotebookError
@@ -443,6 +444,6 @@ def _read_notebook(path: Path) -> Notebook:
     if not _is_text_lesson(path):
         return notebooks.read(path)
     try:
-        return text_to_notebook(notebooks.decode_text(path.read_bytes()))
+        return text_to_notebook(decode_text(path.read_bytes()))
     except (OSError, UnicodeDecodeError) as error:
         raise NotebookError(f"{path} cannot be read: {error}") from error

@@ -18,6 +18,7 @@ from itertools import combinations
 from pathlib import Path
 
 from aurora_lab.common.atomic_write import write_atomically
+from aurora_lab.common.wording import join_names
 from aurora_lab.course.formats.cell_roles import code_lines
 from aurora_lab.course.formats.editions import (
     list_editions,
@@ -77,7 +78,7 @@ def find_similar_submissions(
             for trigram in _extract_trigrams(result.answer) - course_trigrams
         }
     findings = {
-        f"{_join_names(group)} come from the same file: they share cell ids, or timestamps down to the "
+        f"{_join_quoted_names(group)} come from the same file: they share cell ids, or timestamps down to the "
         "microsecond.": group
         for group in _connected_groups(_find_pairs(fingerprints_by_owner, MIN_SHARED_FINGERPRINTS))
     }
@@ -94,7 +95,7 @@ def find_similar_submissions(
             key=lambda name: (len(name), name),
         )
         wording = f"unusually similar wording, not taken from the course, in {', '.join(shared_exercises)}"
-        findings[f"{_join_names(group)} have {wording}."] = group
+        findings[f"{_join_quoted_names(group)} have {wording}."] = group
     return {
         f"Similar work in lesson {lesson}: the submissions of {text}": group
         for text, group in findings.items()
@@ -207,7 +208,7 @@ def _connected_groups(pairs: Iterable[Pair]) -> list[list[str]]:
     return sorted(map(sorted, groups))
 
 
-def _join_names(names: Sequence[str]) -> str:
+def _join_quoted_names(names: Sequence[str]) -> str:
     if any("," in name for name in names):  # such as `Smith, Ann`
         names = [f"“{name}”" for name in names]
-    return f"{', '.join(names[:-1])} and {names[-1]}"
+    return join_names(names)

@@ -4,7 +4,6 @@ If a query's first column is a condition, it must return a row, and be true in e
 so it must return no row. A query that fails is repeated for a while, so that a queue can catch up.
 """
 
-import json
 import os
 import re
 import time
@@ -19,6 +18,7 @@ from pymysql.constants import ER, FIELD_TYPE
 lazy import sqlglot
 
 from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.common.user_text import decode_text
 from aurora_lab.testing.cluster import MYSQL, POSTGRESQL, ProgramCluster
 from aurora_lab.testing.drill.outcome import CheckError, Limits, Outcome
 
@@ -49,8 +49,7 @@ def read_queries(argument: str, engine: str = POSTGRESQL) -> list[str]:
     """Return the queries in an argument of `--check`, or in the file that it names. May raise ValueError or OSError."""
     text = argument
     if os.path.exists(argument):  # noqa: PTH110 - Path.exists raises for a query that is too long for a file name
-        content = Path(argument).read_bytes()
-        text = content.decode(json.detect_encoding(content))
+        text = decode_text(Path(argument).read_bytes())
     try:
         return _split_queries(text, engine)
     except ValueError:

@@ -10,6 +10,7 @@ from zipfile import ZipFile, ZipInfo
 
 import pytest
 
+from aurora_lab.common.user_text import decode_text
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.answers import merge_answers
 from aurora_lab.course.formats.cell_matching import detect_lesson
@@ -140,7 +141,7 @@ def test_platform_file_names_are_collected_and_attributed_to_learners(tmp_path: 
         for file, person in zip(collected.files, identify_submitters(collected.files), strict=True)
     }
     assert people == SUBMITTERS_BY_PATH
-    assert all(notebooks.decode_text(file.path.read_bytes()) for file in collected.files)
+    assert all(decode_text(file.path.read_bytes()) for file in collected.files)
 
 
 def test_workshop_folders_yield_learner_notebooks_and_ignore_region_data(tmp_path: Path) -> None:

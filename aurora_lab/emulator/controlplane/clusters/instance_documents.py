@@ -173,7 +173,7 @@ def format_instance(region: RegionState, instance: Instance) -> Document:
     if "Endpoint" in response and (authority := instance.get("CACertificateIdentifier")):
         # ValidTill is read from the region's certificate each time, because the region renews that certificate. It is
         # omitted if the certificate can't be read.
-        with suppress(OSError, ValueError):
+        with suppress(OSError):
             response["CertificateDetails"] = {
                 "CAIdentifier": authority,
                 "ValidTill": certificate_expiry(region.certificate),

@@ -44,17 +44,8 @@ from aurora_lab.emulator.controlplane.data_api.statements import (
 )
 from aurora_lab.emulator.controlplane.pgwire.sql_lexer import Token
 from aurora_lab.emulator.controlplane.store import Document
+from aurora_lab.emulator.dataplane.mysql.sql_lexer import TOKEN_PATTERN
 
-_TOKEN_PATTERN = re.compile(
-    r"""
-      (?P<space>\s+|(?:\#|--(?=\s|$))[^\n]*|/\*(?!!).*?\*/)  # MySQL runs what is in /*! */
-    | (?P<string>'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*")
-    | (?P<quoted>`[^`]*`)
-    | (?P<word>[\w$]+)
-    | (?P<other>.)
-    """,
-    re.VERBOSE | re.DOTALL,
-)
 ROUTINE_KEYWORDS = frozenset({"procedure", "function", "trigger", "event"})
 LABELED_KEYWORDS = frozenset({"begin", "loop", "repeat", "while"})
 """The keywords that may follow `label:` in a routine."""
@@ -113,7 +104,7 @@ _OTHER_TYPE_NAMES = {
 class MySqlStatement(Statement):
     @staticmethod
     def tokenize(sql: str) -> Iterator[Token]:
-        for match in _TOKEN_PATTERN.finditer(sql):
+        for match in TOKEN_PATTERN.finditer(sql):
             if match.lastgroup != "space":
                 yield Token(match.lastgroup or "other", match[0].lower(), *match.span())
 

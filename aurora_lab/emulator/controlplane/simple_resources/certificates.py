@@ -5,7 +5,6 @@ are signed by its own CA, whose bundle clients verify against. Responses therefo
 thumbprints would not match that bundle.
 """
 
-import re
 import ssl
 from datetime import UTC, datetime
 from functools import lru_cache
@@ -32,25 +31,18 @@ AUTHORITIES: Final = {
     "rds-ca-rsa4096-g1": ("2021-05-24T22:03:20Z", "2121-05-24T23:03:20Z"),
 }
 AUTHORITY_NAMES: Final = tuple(AUTHORITIES)
-# X.509's Validity in DER (RFC 5280, 4.1.2.5): a sequence of two times, with two digits for years before 2050.
-VALIDITY_PATTERN: Final = re.compile(
-    rb"\x30.[\x17\x18].\d{12,14}Z(?:\x17\x0d(?P<short>\d{12})|\x18\x0f(?P<long>\d{14}))Z", re.DOTALL
-)
 
 
 def certificate_expiry(certificate: Path) -> str:
-    """Return the expiry time of the server certificate in a PEM file. Raises OSError, ValueError."""
+    """Return the expiry time of the server certificate in a PEM file. Raises OSError."""
     return _read_expiry(certificate, certificate.stat().st_mtime_ns)
 
 
 @lru_cache(maxsize=32)
 def _read_expiry(certificate: Path, _mtime_ns: int) -> str:
-    # Avoid `cryptography`: importing it would add 10 MB to every region that describes an instance.
-    validity = VALIDITY_PATTERN.search(ssl.PEM_cert_to_DER_cert(certificate.read_text(encoding="ascii")))
-    if validity is None:
-        raise ValueError(f"{certificate} is not an X.509 certificate")
-    digits = validity["long"] or b"20" + validity["short"]
-    return f"{datetime.strptime(digits.decode(), '%Y%m%d%H%M%S').replace(tzinfo=UTC):%Y-%m-%dT%H:%M:%SZ}"
+    # `ssl` has no public function for this, and `cryptography` would add 10 MB to every region.
+    expiry = ssl.cert_time_to_seconds(ssl._ssl._test_decode_cert(certificate)["notAfter"])  # type: ignore[attr-defined]
+    return f"{datetime.fromtimestamp(expiry, UTC):%Y-%m-%dT%H:%M:%SZ}"
 
 
 class CertificateActions(Actions):

@@ -13,15 +13,13 @@ from pymysql.cursors import Cursor
 
 from aurora_lab.emulator.dataplane.mysql.server_options import WRITER_SERVER_ID
 from aurora_lab.emulator.dataplane.mysql.sessions import quote_identifier
+from aurora_lab.emulator.dataplane.mysql.sql_lexer import TOKEN_PATTERN
 
 ENABLED = "ENABLED"
 DISABLED = "DISABLED"
 REPLICA_SIDE_DISABLED = "REPLICA_SIDE_DISABLED"
-_TOKEN = re.compile(
-    r"""/\*!\d* | \*/ | /\*.*?\*/ | (?:\#|--\s)[^\n]*  # comments; MySQL executes what is inside /*! */
-    | (`(?:[^`]|``)*` | '(?:[^'\\]|\\.|'')*' | "(?:[^"]|"")*" | [\w$\x80-\uffff]+ | \S)""",
-    re.VERBOSE | re.DOTALL,
-)
+_TOKEN = re.compile(rf"(?P<marker>/\*!\d*|\*/)|{TOKEN_PATTERN.pattern}", TOKEN_PATTERN.flags)
+"""Also matches the markers around an executable comment."""
 _MAX_PREFIX_TOKENS = 24
 """How many tokens to search for the object type. `CREATE DEFINER = user@host EVENT` has fewer."""
 _EVENTS_QUERY = """
@@ -91,7 +89,7 @@ def parse_event_ddl(schema: str, statement: str) -> EventDdl | None:
 
 
 def _tokenize(statement: str) -> Iterator[str]:
-    return (match[1] for match in _TOKEN.finditer(statement) if match[1])
+    return (match[0] for match in _TOKEN.finditer(statement) if match.lastgroup not in ("space", "marker"))
 
 
 def _unquote(token: str) -> str:
