@@ -15,7 +15,7 @@ from pathlib import Path
 from aurora_lab.common.wording import escape_markdown
 from aurora_lab.course.formats.own_words import WORD_TABLE_FILE, lessons_with_variants, write_lesson_variant
 from aurora_lab.course.left_out_lessons import mark_left_out
-from aurora_lab.course.places import SHARED_CHECKS_FILE, CourseError, CoursePaths, find_builtin_course
+from aurora_lab.course.places import CourseError, CoursePaths, find_builtin_course
 from aurora_lab.course.workspace import read_builtin_files
 from aurora_lab.emulator.controlplane.release import EXCLUDED_FOLDERS, PACKAGE_DIR
 from aurora_lab.grader.submissions.roster import Roster
@@ -137,11 +137,11 @@ def _adapt_builtin_files(paths: CoursePaths, copy: CoursePaths) -> None:
         (copy.lessons / name).write_bytes(content)
     _rewrite(copy.root.glob("docs/**/*.md"), partial(mark_left_out, paths=paths))
     (copy.root / "README.md").write_text(README.format(escape_markdown(paths.course.title)), encoding="utf-8")
-    # The course may have a file of this name, too.
-    (copy.checks / SHARED_CHECKS_FILE).rename(copy.checks / f"builtin_{SHARED_CHECKS_FILE}")
-    _rewrite(
-        copy.checks.glob("*/*.py"), lambda text: text.replace("from ..common ", "from ..builtin_common ")
-    )
+    # The course may have files of these names, too. Those in a lesson's folder are one level further down.
+    for pattern, start in (("*.py", r"from \."), ("*/*.py", r"from \.\.")):
+        _rewrite(copy.checks.glob(pattern), partial(re.sub, rf"(?m)^{start}(?=\w)", r"\g<0>builtin_"))
+    for file in copy.shared_check_files():
+        file.rename(file.with_name(f"builtin_{file.name}"))
     text = (
         paths.course_file.read_text(encoding="utf-8-sig") if paths.course_file.exists() else UNTITLED_COURSE
     )

@@ -128,7 +128,7 @@ class CoursePaths:
 
     def shared_check_files(self) -> list[Path]:
         """Return the files with code that the checks of several lessons share. A handout may have ours and its own."""
-        return list(self.checks.glob(f"*{SHARED_CHECKS_FILE}"))
+        return sorted(file for file in self.checks.glob("[!.]*.py") if not file.name.startswith("lesson_"))
 
     def lesson_numbers(self) -> list[str]:
         """Return the numbers (`05`) of the lessons that have a source, in order."""

@@ -1,6 +1,6 @@
 from dataclasses import replace
 
-from ..common import define_failover_exercise
+from ..failover_exercise import define_failover_exercise
 from .common import CLUSTER
 
 check_program_survived = replace(

@@ -4,7 +4,8 @@ from functools import partial
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import from_epoch, verify_trials
+from ..common import from_epoch
+from ..drills import verify_trials
 from .common import completed_failovers, query_writer
 
 EXPECTED_PAYMENTS = Counter(f"customer-{number}" for number in range(1, 29) if number not in (11, 21))

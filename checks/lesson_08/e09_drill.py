@@ -4,16 +4,8 @@ from datetime import UTC
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import (
-    DRILL_DATABASE,
-    STALE_DNS_CAUSE,
-    StoppedWriting,
-    require_available_writer,
-    require_cluster,
-    require_logs,
-    require_survival,
-    verify_drill,
-)
+from ..common import require_available_writer, require_cluster, require_logs
+from ..drills import DRILL_DATABASE, STALE_DNS_CAUSE, StoppedWriting, require_survival, verify_drill
 from .common import CLUSTER, completed_failovers
 
 DRILL_MAGIC_LINE = "%%drill toll cut crash"

@@ -4,7 +4,8 @@ from itertools import pairwise
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import format_names, verify_trials
+from ..common import format_names
+from ..drills import verify_trials
 from .common import failed_azs, format_report_numbers, latest_ride, query_writer
 
 MAX_DOWNTIME_SECONDS = 60

@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import verify_drill
+from ..drills import verify_drill
 
 DRILL_MAGIC_LINE = "%%drill florist old-names"
 

@@ -53,6 +53,14 @@ class CellRun:
     is_replayed: bool = False
     """Whether a checkpoint ran it, so that it says nothing about the learner's answer."""
 
+    @property
+    def leaves_connections(self) -> bool:
+        """Whether it left connections that only cells can open again."""
+        return bool(self.connected_since)
+
+    def began_at(self, time: str) -> bool:
+        return self.period[:1] == [time]
+
 
 def list_changes_of_added_cells(runs: Iterable[CellRun]) -> set[Change]:
     return {change for run in runs for change in read_changes(run.user_changes)}

@@ -88,10 +88,14 @@ class History:
 
     def find_lost_connections(self, runs: Sequence[CellRun]) -> int | None:
         """If a restart has ended connections that these runs left open, return the index of the first run to repeat."""
-        since = runs[-1].connected_since if runs else ""
-        if not since or since > self.restarted_at:
+        if not runs or not self._has_lost_connections(runs[-1]):
             return None
-        return next((index for index, run in enumerate(runs) if run.period[:1] == [since]), 0)
+        # If a replay opened them, no run began then, and the whole journal is repeated.
+        return next((index for index, run in enumerate(runs) if run.began_at(runs[-1].connected_since)), 0)
+
+    def _has_lost_connections(self, run: CellRun) -> bool:
+        """Return whether the connections that a run left are from before the last restart."""
+        return run.leaves_connections and run.connected_since <= self.restarted_at
 
     def has_missing_records(self, runs: Sequence[CellRun]) -> bool:
         """Return whether some runs are older than the region's record of connections and metrics."""
@@ -201,7 +205,7 @@ class History:
             execute_definitions(definitions, namespace)
         missing = [run for run in runs if run.cell_id not in self._undo_logs]
         clients: dict[Scenario, Any] = {}
-        knows_connections = any(run.connected_since for run in runs)
+        knows_connections = any(run.leaves_connections for run in runs)
         pool_openers: set[str] = set()
         for run in missing:
             before = KernelState.capture(namespace)
@@ -325,17 +329,19 @@ class History:
         return runs
 
     def _find_connected_since(self, active: ActiveRun, state: KernelState) -> str:
-        before = active.run.connected_since
+        """Return when the cell began that has to run again to reopen the kernel's connections, or "" if none has."""
+        run = active.run  # It still has the previous run's value.
         if kernel_state.can_restart_clients(self._shell.user_ns):
             return ""
         if not self.is_connected():
-            return before if before < self.restarted_at else ""  # What a restart has ended is still missing.
+            return run.connected_since if self._has_lost_connections(run) else ""
         was_connected = active.sessions or any(active.state.clients.values())
         has_new_clients = any(
             scenario._has_independent_clients and clients != active.state.clients.get(scenario)
             for scenario, clients in state.clients.items()
         )
-        return before if before and was_connected and not has_new_clients else active.began
+        keeps_earlier_connections = run.leaves_connections and was_connected and not has_new_clients
+        return run.connected_since if keeps_earlier_connections else active.began
 
     def record_correction(self, source: str) -> None:
         """Count the assignments that have just run as a part of the last run."""

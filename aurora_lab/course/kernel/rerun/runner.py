@@ -234,7 +234,7 @@ class CellRunner:
     def has_lost_sessions(self) -> bool:
         """Return whether cells have left connections open that have ended since."""
         runs = self._history.read()
-        was_connected = any(run.connected_since for run in runs[-1:])
+        was_connected = bool(runs) and runs[-1].leaves_connections
         is_lost = self._history.find_lost_connections(runs) is not None
         return is_lost or (was_connected and not self._history.is_connected())
 
