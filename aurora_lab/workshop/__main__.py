@@ -1,4 +1,7 @@
-"""Runs the class service: `python -m aurora_lab.workshop FOLDER ADDRESS`. An empty address stands for all."""
+"""Runs the class service: `python -m aurora_lab.workshop FOLDER`.
+
+It listens on `$CLASS_LISTEN_ADDRESS`. An empty address stands for all.
+"""
 
 import asyncio
 import os
@@ -51,4 +54,4 @@ async def serve(folder: str, address: str) -> None:
 if __name__ == "__main__":
     # The hub stops its services with SIGINT. There is nothing to save, and Python would print a traceback.
     signal.signal(signal.SIGINT, signal.SIG_DFL)
-    asyncio.run(serve(*sys.argv[1:]))
+    asyncio.run(serve(sys.argv[1], os.environ["CLASS_LISTEN_ADDRESS"]))

@@ -24,7 +24,7 @@ def configure_class(config: Any, folder: Path, url: str, listen: str = "") -> No
     on all.
     """
     hub = config.JupyterHub
-    environment = {}
+    environment = {"CLASS_LISTEN_ADDRESS": listen}
     if hub.authenticator_class == "shared-password":
         hub.authenticator_class = "aurora_lab.workshop.authenticator.ClassAuthenticator"
         config.ClassAuthenticator.folder = str(folder)
@@ -41,7 +41,7 @@ def configure_class(config: Any, folder: Path, url: str, listen: str = "") -> No
     service: dict[str, Any] = {
         "name": "class",
         "url": url,
-        "command": [sys.executable, "-P", "-m", "aurora_lab.workshop", str(folder), listen],
+        "command": [sys.executable, "-P", "-m", "aurora_lab.workshop", str(folder)],
         "environment": environment,
         "oauth_no_confirm": True,
     }

@@ -147,7 +147,7 @@ def configure_docker(config: Any) -> None:
     # Learners' containers reach the class service over Docker's network. Its port isn't published.
     service = config.JupyterHub.services[0]
     service["url"] = f"http://127.0.0.1:{DOCKER_SERVICE_PORT}"
-    service["command"][-1] = "0.0.0.0"
+    service["environment"]["CLASS_LISTEN_ADDRESS"] = "0.0.0.0"
     spawner = config.DockerSpawner
     spawner.environment = {CLASS_URL_VARIABLE: f"http://hub:{DOCKER_SERVICE_PORT}/services/class/"}
     spawner.remove = True

@@ -232,7 +232,10 @@ def test_config_files_set_only_existing_jupyterhub_options(
         assert set(options) <= set(traits), name
     assert config.JupyterHub.authenticator_class.endswith(".ClassAuthenticator")
     (service,) = config.JupyterHub.services
-    assert (service["url"], service["command"][-1]) == ("http://127.0.0.1:10101", "0.0.0.0")
+    assert (service["url"], service["environment"]["CLASS_LISTEN_ADDRESS"]) == (
+        "http://127.0.0.1:10101",
+        "0.0.0.0",
+    )
     assert config.DockerSpawner.environment == {"AURORA_LAB_CLASS_URL": "http://hub:10101/services/class/"}
     assert config.JupyterHub.spawner_class == "docker"
 

@@ -51,6 +51,7 @@ async def _simulate_class(count: int) -> tuple[float, float]:
         url = f"http://127.0.0.1:{free.getsockname()[1]}/"
     environment = {
         **os.environ,
+        "CLASS_LISTEN_ADDRESS": "127.0.0.1",
         "JUPYTERHUB_API_URL": f"http://127.0.0.1:{listener.getsockname()[1]}",
         "JUPYTERHUB_SERVICE_URL": url,
         "JUPYTERHUB_SERVICE_PREFIX": "/",
@@ -91,7 +92,7 @@ async def _simulate_class(count: int) -> tuple[float, float]:
     with (
         closing(httpclient.AsyncHTTPClient(force_instance=True, max_clients=count + 1)) as client,
         tempfile.TemporaryDirectory() as folder,
-        background_process([*command, folder, "127.0.0.1"], env=environment) as service,
+        background_process([*command, folder], env=environment) as service,
     ):
         while service.poll() is None:
             await asyncio.sleep(0.1)
