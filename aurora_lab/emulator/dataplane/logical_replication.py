@@ -17,7 +17,6 @@ from functools import partial
 from typing import Final
 
 lazy import psycopg
-lazy from psycopg import sql
 
 from aurora_lab.emulator.dataplane.configuration import format_conninfo
 from aurora_lab.emulator.dataplane.connections import (

@@ -6,7 +6,6 @@ from contextlib import suppress
 from typing import Any, cast
 
 lazy import psycopg
-lazy from psycopg import sql
 
 from aurora_lab.common.changes import UNREADABLE
 lazy from aurora_lab.emulator.dataplane.connections import AdminConnection

@@ -13,7 +13,6 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 lazy import psycopg
-lazy from psycopg import sql
 
 from aurora_lab.emulator.controlplane.pgwire.messages import RefusedError
 from aurora_lab.emulator.controlplane.store import Document, Kind, Store
