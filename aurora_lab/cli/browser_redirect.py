@@ -8,6 +8,7 @@ from pathlib import Path
 
 from aurora_lab.common.browser import is_browser_sandboxed
 from aurora_lab.common.html_text import markup
+from aurora_lab.common.threads import start_daemon
 from aurora_lab.emulator.endpoints.peers import unauthorized_peer_uid
 
 REDIRECT_SECONDS = 60.0
@@ -40,7 +41,7 @@ def open_in_browser(address: str, page: Path) -> None:
             """Keep requests off the learner's terminal."""
 
     with ThreadingHTTPServer(("127.0.0.1", 0), Redirect) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
+        start_daemon(server.serve_forever)
         try:
             if webbrowser.open(f"http://127.0.0.1:{server.server_port}/"):
                 redirected.wait(REDIRECT_SECONDS)

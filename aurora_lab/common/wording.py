@@ -9,6 +9,11 @@ def pluralize(count: int, noun: str) -> str:
     return f"{count} {noun}{'' if count == 1 else 's'}"
 
 
+def one_line(text: object) -> str:
+    """Return a text, or an error's message, with single spaces in place of any white space."""
+    return " ".join(str(text).split())
+
+
 def join_names(names: Sequence[str], last: str = " and ") -> str:
     """Return "a", "a and b" or "a, b and c"."""
     return last.join(filter(None, [", ".join(names[:-1]), *names[-1:]]))

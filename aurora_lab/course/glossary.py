@@ -3,6 +3,7 @@
 import re
 from dataclasses import dataclass
 
+from aurora_lab.common.wording import one_line
 from aurora_lab.course.places import CoursePaths
 
 ENTRY = re.compile(r"^### (.+?)\n(.*?)(?=^#|\Z)", re.MULTILINE | re.DOTALL)
@@ -37,4 +38,4 @@ def read_glossary(paths: CoursePaths) -> str:
 
 
 def load_terms(paths: CoursePaths) -> list[Term]:
-    return [Term(name, " ".join(text.split())) for name, text in ENTRY.findall(read_glossary(paths))]
+    return [Term(name, one_line(text)) for name, text in ENTRY.findall(read_glossary(paths))]

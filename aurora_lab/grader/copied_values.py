@@ -22,6 +22,7 @@ from difflib import SequenceMatcher
 from itertools import islice
 from typing import NamedTuple
 
+from aurora_lab.common.wording import one_line
 from aurora_lab.course.exercises import Copied, Mistake
 from aurora_lab.course.region_view import RegionGoneError, RegionView, SqlError
 from aurora_lab.emulator.endpoints.names import RDS_DOMAIN
@@ -234,7 +235,7 @@ def _guess_anchor(time: datetime, expected: object) -> TimeAnchor | None:
 
 def _line_shape(line: str) -> str:
     """Return the line with each value replaced by `#`."""
-    return " ".join(re.sub(r"\w*\d\w*", "#", line).split())
+    return one_line(re.sub(r"\w*\d\w*", "#", line))
 
 
 def _parse_timestamp(match: re.Match[str]) -> datetime | None:

@@ -18,6 +18,7 @@ from jupyter_client.blocking.client import BlockingKernelClient
 from nbval.kernel import RunningKernel  # type: ignore[import-untyped]
 
 from aurora_lab.common.timeouts import BUSY_LOAD_FACTOR, StallTimeout
+from aurora_lab.common.wording import one_line
 from aurora_lab.grader.sandbox.base import SandboxedProcess
 
 POLL_SECONDS = 0.25
@@ -209,7 +210,7 @@ class GradingKernel(RunningKernel):  # type: ignore[misc]
 def sanitize_line(text: str, max_length: int = 400) -> str:
     """Make untrusted text safe for a report: one line of limited length, without control characters."""
     uncolored = re.sub(r"\x1b\[[0-9;]*[A-Za-z]", "", text[: 4 * max_length])
-    line = " ".join("".join(character if character.isprintable() else " " for character in uncolored).split())
+    line = one_line("".join(character if character.isprintable() else " " for character in uncolored))
     return line if len(line) <= max_length else f"{line[: max_length - 1]}…"
 
 

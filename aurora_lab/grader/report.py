@@ -11,6 +11,7 @@ from typing import Any
 from xml.etree import ElementTree
 
 from aurora_lab.common.atomic_write import write_atomically
+from aurora_lab.common.wording import one_line
 from aurora_lab.common.xml_text import strip_invalid_xml
 from aurora_lab.grader.counting import CountRule, format_breakdown, is_counted
 from aurora_lab.grader.grade import Result
@@ -362,7 +363,7 @@ def format_markdown(
     if changes:
         lines += ["", *format_table("Changed by hand", ("learner", "exercise", "points", "reason"), changes)]
     for owner, file, submission in entries:
-        heading = " ".join((f"{owner}: {file}" if owner else file).split())
+        heading = one_line(f"{owner}: {file}" if owner else file)
         lines += ["", f"## {escape_markdown(heading)}", "", *_format_results(submission)]
     return "\n".join(lines) + "\n"
 

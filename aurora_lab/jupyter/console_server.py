@@ -19,6 +19,7 @@ from tornado.wsgi import WSGIContainer
 lazy from werkzeug.test import run_wsgi_app
 
 from aurora_lab.common.home import Home, default_home
+from aurora_lab.common.threads import start_daemon
 from aurora_lab.course.formats.answer_insertion import (
     BOTO3,
     CLI,
@@ -143,7 +144,7 @@ async def _run_in_thread[T](function: Callable[[], T]) -> T:
                 future.set_exception(error)
 
     async with _thread_slots:
-        threading.Thread(target=run, name="aurora-lab console", daemon=True).start()
+        start_daemon(run, name="aurora-lab console")
         return await asyncio.wrap_future(future)
 
 

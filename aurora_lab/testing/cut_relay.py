@@ -19,6 +19,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from aurora_lab.common.ports import any_reachable_port
+from aurora_lab.common.threads import start_daemon
 from aurora_lab.emulator.endpoints.addresses import SocketAddress
 from aurora_lab.emulator.endpoints.peers import unauthorized_peer_uid
 
@@ -82,7 +83,7 @@ class CutRelay:
         """One message for each statement and each refused connection since `schedule_cuts`."""
         self._listener = socket.create_server((RELAY_HOST, any_reachable_port()))
         self.port = int(self._listener.getsockname()[1])
-        threading.Thread(target=self._accept_connections, daemon=True).start()
+        start_daemon(self._accept_connections)
 
     def schedule_cuts(self, cuts: Iterable[ConnectionCut]) -> None:
         """Replace any pending cuts with `cuts`, and clear `events`."""
@@ -127,7 +128,7 @@ class CutRelay:
                     self._closed.wait(ACCEPT_RETRY_SECONDS)  # a client has given up, or descriptors ran out
                     continue
                 try:
-                    threading.Thread(target=self._handle_connection, args=[client], daemon=True).start()
+                    start_daemon(self._handle_connection, client)
                 except RuntimeError:  # no more threads
                     client.close()
 

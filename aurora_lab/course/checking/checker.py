@@ -27,6 +27,7 @@ from typing import IO, Any
 
 from aurora_lab.common.environment import PYTHON_COMMAND, internal_environment
 from aurora_lab.common.home import Home, default_home
+from aurora_lab.common.threads import start_daemon
 from aurora_lab.common.timeouts import load_factor
 from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.checking.verdicts import REGION_GONE, Verdict, run_check
@@ -125,7 +126,7 @@ def describe_exercise(exercise: Exercise) -> ExerciseMetadata:
 def serve(requests: IO[str], responses: IO[str], home: Home) -> None:
     """Respond to requests line by line until the input ends."""
     server = CheckerServer(home)
-    threading.Thread(target=server.warm_up, daemon=True).start()
+    start_daemon(server.warm_up)
     for line in requests:
         try:
             response = server.handle_request(json.loads(line))
@@ -212,9 +213,7 @@ class CheckerClient:
                     start_new_session=True,
                 )
             self._lines = queue.Queue()
-            threading.Thread(
-                target=_enqueue_lines, args=(self._process.stdout, self._lines), daemon=True
-            ).start()
+            start_daemon(_enqueue_lines, self._process.stdout, self._lines)
         return self._process
 
     def _stop_process(self) -> None:

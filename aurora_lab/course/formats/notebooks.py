@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from aurora_lab.common.user_text import decode_text
+from aurora_lab.common.wording import one_line
 from aurora_lab.course.formats import light_schema  # noqa: F401 - must precede any import of jsonschema
 from aurora_lab.course.formats.last_save import read_last_save
 
@@ -57,7 +58,7 @@ def read(path: Path, *, is_open: bool = False) -> Notebook:
     except (OSError, UnicodeDecodeError) as error:
         raise NotebookError(f"{path} cannot be read: {error}") from error
     except ValueError as error:
-        reason = " ".join(str(error).split())[:160]
+        reason = one_line(error)[:160]
         raise NotebookError(f"{path.name} is not a notebook (Jupyter saves it as JSON): {reason}") from error
 
 

@@ -23,6 +23,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.common.wording import one_line
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.formats.answer_insertion import BLOCK
 from aurora_lab.emulator.client.boto_client import create_region_client
@@ -121,7 +122,7 @@ def _is_done(home: Home, code: str) -> bool:
 
 
 def _record_path(home: Home, code: str) -> Path:
-    digest = hashlib.sha256(" ".join(code.split()).encode(errors="replace")).hexdigest()
+    digest = hashlib.sha256(one_line(code).encode(errors="replace")).hexdigest()
     return home.folder / "course" / "console-calls" / f"{digest[:32]}.json"
 
 

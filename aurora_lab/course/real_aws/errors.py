@@ -10,6 +10,7 @@ from contextlib import contextmanager
 from botocore import exceptions
 from botocore.exceptions import BotoCoreError, ClientError
 
+from aurora_lab.common.wording import one_line
 from aurora_lab.course.display.output import WithoutTraceback
 from aurora_lab.course.real_aws.credentials import original_environment
 from aurora_lab.emulator.client import launchers
@@ -128,7 +129,7 @@ def _install_advice(package: str) -> str:
 def _convert_client_error(error: ClientError) -> RealAwsError:
     details = error.response["Error"]
     code = details.get("Code", "")
-    message = " ".join(str(details.get("Message", "")).split()).rstrip(".")
+    message = one_line(details.get("Message", "")).rstrip(".")
     if code in EXPIRED_CREDENTIALS_CODES:
         return CredentialsError(f"Your AWS credentials have expired ({code}): sign in again, or renew them.")
     if code in INVALID_CREDENTIALS_CODES:
@@ -145,4 +146,4 @@ def _convert_client_error(error: ClientError) -> RealAwsError:
 
 
 def _one_line_message(error: Exception) -> str:
-    return " ".join(str(error).split()).rstrip(".")
+    return one_line(error).rstrip(".")

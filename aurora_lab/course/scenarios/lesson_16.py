@@ -72,8 +72,6 @@ PAGER = "on-call"
 LOGICAL_GROUP = "pizza-logical"
 ALARM = "slot-lag"
 SUBSCRIPTION = "pizza-events"
-MAX_TABLE_CHARS = 90
-"""The maximum width of a printed table, because JupyterLab wraps longer lines."""
 TERMINATE_SESSIONS_SQL = """select pg_terminate_backend(pid, 5000) from pg_stat_activity
   where application_name = any(%s) and pid <> pg_backend_pid()"""
 SHORT_TIMEOUTS_SQL = """select 1 from pg_db_role_setting

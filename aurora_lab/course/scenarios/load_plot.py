@@ -7,6 +7,7 @@ from typing import Any
 import boto3  # type: ignore[import-untyped]
 
 from aurora_lab.common.type_aliases import Document
+from aurora_lab.common.wording import one_line
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.views import plot_style
 
@@ -77,7 +78,7 @@ def show_database_load(instance: str, minutes: float) -> None:
     print_line("load  top wait event    statement")
     for key in response["Keys"]:
         _, top_wait = max(zip(key["Partitions"], names, strict=True))
-        statement = " ".join(key["Dimensions"]["db.sql_tokenized.statement"].split())
+        statement = one_line(key["Dimensions"]["db.sql_tokenized.statement"])
         print_line(f"{key['Total']:4.2f}  {top_wait:<16}  {statement[:MAX_STATEMENT_CHARS]}")
 
 

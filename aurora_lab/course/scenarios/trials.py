@@ -15,6 +15,7 @@ from typing import Any
 
 import psycopg
 
+from aurora_lab.common.threads import start_daemon
 from aurora_lab.common.timeouts import StallTimeout, wait_until
 from aurora_lab.course.display.output import overwrite_line, print_line
 from aurora_lab.course.display.rows import Row
@@ -226,8 +227,7 @@ def call_with_timeout(function: NumberedCall, number: int) -> tuple[str, bool]:
         except Exception as error:
             errors.append(summarize_error(error))
 
-    thread = threading.Thread(target=call, daemon=True)
-    thread.start()
+    thread = start_daemon(call)
     if timed_out := not wait_until(lambda: not thread.is_alive(), MAX_CALL_SECONDS):
         interrupt_thread(thread)
     return "".join(errors), timed_out

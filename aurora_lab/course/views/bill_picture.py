@@ -51,10 +51,10 @@ def bill_svg(bills: Sequence[Bill], comparison: BreakEven | None = None) -> str:
     )
 
 
-def bill_image(bills: Sequence[Bill], comparison: BreakEven | None = None) -> str:
+def bill_image(bills: Sequence[Bill]) -> str:
     """Return the bills as an HTML image for a notebook. The accompanying text must also give the amounts."""
     titles = ", ".join(item.title for item in bills)
-    return html_image(bill_svg(bills, comparison), WIDTH, f"bill of {titles}")
+    return html_image(bill_svg(bills), WIDTH, f"bill of {titles}")
 
 
 def bill_mime_bundle(bills: Sequence[Bill], text: str) -> MimeBundle:

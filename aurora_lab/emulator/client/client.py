@@ -22,6 +22,7 @@ from filelock import FileLock, Timeout
 from aurora_lab.common.environment import PYTHON_COMMAND, internal_environment
 from aurora_lab.common.home import APP_ID_VARIABLE, LESSON_APP_ID_PREFIX, TOKEN_HEADER, Home, RegionInfo
 from aurora_lab.common.json_text import parse_json_object
+from aurora_lab.common.threads import start_daemon
 from aurora_lab.common.timeouts import StallTimeout, wait_until
 from aurora_lab.emulator.controlplane.orphans import stop_orphans
 from aurora_lab.emulator.controlplane.release import region_code_digest
@@ -358,7 +359,7 @@ def _launch_and_wait(
                 process.kill()
                 return
 
-    threading.Thread(target=watchdog, daemon=True).start()
+    start_daemon(watchdog)
     failure: str | None = None
     try:
         with process.stdout as lines:

@@ -8,6 +8,7 @@ NAME.txt                       the objects that a check has found
 import re
 from pathlib import Path
 
+from aurora_lab.common.wording import one_line
 from aurora_lab.emulator.runtime.server_log import read_log_from
 
 OUTPUT_DIR = "pg_upgrade_output.d"
@@ -63,13 +64,11 @@ def _parse_check_error(text: str) -> str:
     match = _FAILED_CHECK.search(text)
     if match is None:
         return ""
-    message = " ".join(_TRAILING_HINT.sub("", match[1]).split()).rstrip(".")
+    message = one_line(_TRAILING_HINT.sub("", match[1])).rstrip(".")
     message = message[:1].lower() + message[1:]
     names: list[str] = []
     for file in _OBJECT_LIST_PATH.findall(match[1]):
-        names += [
-            " ".join(line.split()) for line in read_log_from(Path(file), 0).splitlines() if line.strip()
-        ]
+        names += [one_line(line) for line in read_log_from(Path(file), 0).splitlines() if line.strip()]
     listing = list_objects(names)
     return f"{message} ({listing})" if listing else message
 

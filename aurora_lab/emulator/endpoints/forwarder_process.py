@@ -28,6 +28,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from aurora_lab.common.threads import start_daemon
 from aurora_lab.emulator.endpoints.forwarder import Forwarder, ForwarderThread
 
 MAX_MESSAGE_BYTES = 64 * 1024
@@ -117,9 +118,7 @@ class ForwarderProcess:
             on_failure.pop_all()
         self._control = control
         self._stopped = threading.Event()
-        threading.Thread(
-            target=self._stop_when_idle, args=[self._stopped], name="forwarder", daemon=True
-        ).start()
+        start_daemon(self._stop_when_idle, self._stopped, name="forwarder")
         return control
 
     def _stop_when_idle(self, stopped: threading.Event) -> None:

@@ -6,7 +6,6 @@ import re
 import signal
 import subprocess
 import sys
-import threading
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
@@ -18,6 +17,7 @@ import psutil
 
 from aurora_lab.common.cancellation import Cancelled, cancellation_check, raise_if_cancelled
 from aurora_lab.common.ports import is_port_free
+from aurora_lab.common.threads import start_daemon
 from aurora_lab.common.timeouts import StallTimeout, wait_until
 from aurora_lab.emulator.runtime import (
     background_tools,
@@ -370,7 +370,7 @@ class EmbeddedRuntime(files.ServerFiles):
             )
         main = psutil.Process(process.pid)
         # Reap the process when it exits, even if its handle was discarded.
-        threading.Thread(target=_reap, args=(process,), name=f"reap-{log_file.stem}", daemon=True).start()
+        start_daemon(_reap, process, name=f"reap-{log_file.stem}")
         return main
 
     def _server_environment(self, root: Path) -> dict[str, str]:

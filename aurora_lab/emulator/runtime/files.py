@@ -8,7 +8,6 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
@@ -17,6 +16,7 @@ from itertools import islice
 from pathlib import Path
 from typing import TypedDict
 
+from aurora_lab.common.threads import start_daemon
 from aurora_lab.emulator.runtime.base import ToolError
 
 NOBODY = 65534
@@ -225,7 +225,7 @@ def _open_descriptor(path: Path | str, flags: int, parent: int | None = None) ->
         if os.fstat(descriptor).st_nlink:
             os.close(descriptor)
         else:
-            threading.Thread(target=os.close, args=(descriptor,), name="freeing files", daemon=True).start()
+            start_daemon(os.close, descriptor, name="freeing files")
 
 
 def _find_large_files(folder: Path) -> Iterator[tuple[str, int]]:

@@ -19,6 +19,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
+from aurora_lab.common.wording import one_line
 from aurora_lab.emulator.runtime import package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.downloads import NoBuildError
@@ -80,7 +81,7 @@ class PostgisUnavailableError(RuntimeUnavailableError):
 
     def __init__(self, message: str, detail: object) -> None:
         super().__init__(message)
-        self.detail = " ".join(str(detail).split())
+        self.detail = one_line(detail)
 
 
 class NoPostgisBuildError(PostgisUnavailableError, NoBuildError):

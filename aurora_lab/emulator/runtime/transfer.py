@@ -25,6 +25,7 @@ from pathlib import Path
 from time import monotonic, sleep
 from typing import BinaryIO, NoReturn
 
+from aurora_lab.common.wording import one_line
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.downloads import ARCHIVES_FOLDER, MANIFEST_FILE, DownloadInterruptedError
 
@@ -55,7 +56,7 @@ class RequestError(Exception):
     """A request failed, or its response was cut off. `status` is 0 unless the server sent an error."""
 
     def __init__(self, cause: object, status: int = 0) -> None:
-        super().__init__(" ".join(str(cause).split()))
+        super().__init__(one_line(cause))
         self.status = status
 
 

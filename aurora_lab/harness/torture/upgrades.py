@@ -6,11 +6,11 @@ rejects. The cluster must then continue on its old version.
 
 import contextlib
 import random
-import threading
 from collections import Counter
 
 import psycopg
 
+from aurora_lab.common.threads import start_daemon
 from aurora_lab.harness.torture.target import CLUSTER_NAME, TRANSIENT_ERRORS, TortureTarget
 
 UPGRADE_PROBABILITY = 0.12
@@ -37,8 +37,7 @@ class UpgradeInjector:
             return
         should_fail = self._random.random() < FAILURE_PROBABILITY
         # Use a thread, because the request may block on a commit until the caller brings back the storage nodes.
-        thread = threading.Thread(target=self._request_upgrade, args=(should_fail,), daemon=True)
-        thread.start()
+        thread = start_daemon(self._request_upgrade, should_fail)
         thread.join(REQUEST_TIMEOUT_SECONDS)
 
     def count_finished_upgrades(self) -> Counter[str]:

@@ -15,7 +15,6 @@ from aurora_lab.testing.drill.output import (
 )
 
 MAX_QUOTED_CHARACTERS = 240
-MAX_QUOTED_DUPLICATES = 3
 MAX_QUOTED_KINDS = 12
 NODE_UNHANDLED_ERROR = "'error' event"
 CRASH_SIGNALS = (signal.SIGSEGV, signal.SIGILL, signal.SIGFPE)

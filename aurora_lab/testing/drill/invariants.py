@@ -19,6 +19,7 @@ lazy import sqlglot
 
 from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.common.user_text import decode_text
+from aurora_lab.common.wording import one_line
 from aurora_lab.testing.cluster import MYSQL, POSTGRESQL, ProgramCluster
 from aurora_lab.testing.drill.outcome import CheckError, Limits, Outcome
 
@@ -239,4 +240,4 @@ def _quote_rows(names: Sequence[str], rows: Sequence[Any]) -> str:
 
 
 def _one_line(sql: str) -> str:
-    return " ".join(sql.split())
+    return one_line(sql)

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import psutil
 
+from aurora_lab.common.threads import start_daemon
 from aurora_lab.testing.drill.outcome import DrillError
 
 MAX_GIGABYTES = 2
@@ -39,8 +40,7 @@ def limit_resources(
                 "run fewer incidents with --only."
             )
 
-    thread = threading.Thread(target=watch, name="aurora-lab-drill-limit", daemon=True)
-    thread.start()
+    thread = start_daemon(watch, name="aurora-lab-drill-limit")
     try:
         yield check
     finally:

@@ -10,6 +10,7 @@ import psycopg
 import pymysql
 from botocore.exceptions import BotoCoreError, ClientError
 
+from aurora_lab.common.wording import one_line
 from aurora_lab.emulator.client.client import RegionError, RegionUnresponsiveError
 from aurora_lab.testing.cluster import ProgramCluster
 from aurora_lab.testing.drill.findings import record_mistakes
@@ -194,4 +195,4 @@ def _describe_failure(error: Exception) -> str:
     if isinstance(error, RegionUnresponsiveError):
         # Its advice, `aurora-lab stop`, would stop the user's own region instead of a temporary one.
         return f"the region didn't respond: {error.__cause__}"
-    return " ".join(str(error).split()).rstrip(".")
+    return one_line(error).rstrip(".")

@@ -10,7 +10,6 @@ at once, for example to fail over in the background.
 import hmac
 import json
 import sys
-import threading
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 from http import HTTPStatus
@@ -20,6 +19,7 @@ from socketserver import ThreadingTCPServer
 from typing import Any
 
 from aurora_lab.common.environment import isolated_environment
+from aurora_lab.common.threads import start_daemon
 from aurora_lab.common.type_aliases import Document
 from aurora_lab.testing.temporary_region import start_region_in_background
 lazy from aurora_lab.testing.drill.incidents import UnsupportedIncidentError
@@ -140,7 +140,7 @@ def main() -> None:
     with ExitStack() as stack, ThreadingTCPServer(("127.0.0.1", 0), Handler) as server:
         server.daemon_threads = True
         lease_server = LeaseServer(stack)
-        threading.Thread(target=server.serve_forever, daemon=True).start()
+        start_daemon(server.serve_forever)
         print(server.server_address[1], flush=True)  # noqa: T201
         sys.stdin.read()
 

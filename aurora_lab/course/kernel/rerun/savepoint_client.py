@@ -4,11 +4,11 @@ import os
 from collections.abc import Collection, Sequence
 from concurrent.futures import Future, wait
 from contextlib import suppress
-from threading import Thread
 from typing import Any
 
 from aurora_lab.common.changes import Change, Preview, read_changes
 from aurora_lab.common.home import Home
+from aurora_lab.common.threads import start_daemon
 from aurora_lab.common.type_aliases import Document, LineWriter
 from aurora_lab.course.records.run_journal import CellRun
 from aurora_lab.emulator.client import client
@@ -73,7 +73,7 @@ class SavepointClient:
         before = self._fetch_progress()
         response: Future[Any] = Future()
         # A daemon thread, so that an interrupt doesn't wait for the region.
-        Thread(target=self._send_into, args=(body, response), daemon=True).start()
+        start_daemon(self._send_into, body, response)
         while wait([response], PROGRESS_SECONDS).not_done:
             with suppress(client.RegionError):
                 if (done := self._fetch_progress() - before) > MIN_REPORTED_BYTES:

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from time import monotonic
 
 from aurora_lab.common.cancellation import Cancelled, cancellable
+from aurora_lab.common.threads import start_daemon
 from aurora_lab.emulator.controlplane.controllers.failures import FailureTracker
 from aurora_lab.emulator.dataplane.types import NotReachableError
 
@@ -32,7 +33,7 @@ class BackgroundSteps:
             if key in self._running or monotonic() < self._retry_at.get(key, 0.0):
                 return False
             self._running[key] = threading.Event()
-        threading.Thread(target=self._run_step, args=(key, step), name=f"step {key}", daemon=True).start()
+        start_daemon(self._run_step, key, step, name=f"step {key}")
         return True
 
     def is_running(self, key: str) -> bool:

@@ -20,6 +20,7 @@ from time import monotonic
 from typing import Any, Unpack
 
 from aurora_lab.common.cancellation import Cancelled, cancellable
+from aurora_lab.common.threads import start_daemon
 from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.controlplane.controllers.background import RETRY_DELAY_SECONDS, BackgroundSteps
 from aurora_lab.emulator.controlplane.controllers.failures import (
@@ -395,7 +396,7 @@ class Controller[TargetT](threading.Thread, ABC):
             self._watched.discard(resource_id)
             self.wake()
 
-        threading.Thread(target=wait_for_exit, name=f"watch {resource_id}", daemon=True).start()
+        start_daemon(wait_for_exit, name=f"watch {resource_id}")
 
     def missed_last_measurement(self, resource_id: str) -> bool:
         """Return whether a running server didn't respond to its last measurement."""

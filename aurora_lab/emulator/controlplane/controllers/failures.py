@@ -13,6 +13,7 @@ from time import monotonic
 from typing import Protocol
 
 from aurora_lab.common.disk import is_disk_full_error
+from aurora_lab.common.wording import one_line
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     INSTANCE,
@@ -167,7 +168,7 @@ def describe_failure(error: Exception, server: str, log_hint: str = "") -> str:
     """
     if is_disk_full_error(error):
         return "The disk is full. Free some space, and the region continues automatically."
-    text = " ".join(str(error).split())
+    text = one_line(error)
     if not isinstance(error, ServerStartError):
         # The lab's own errors already have user-facing messages.
         is_lab_error = type(error).__module__.startswith("aurora_lab.")
@@ -181,7 +182,7 @@ def describe_failure(error: Exception, server: str, log_hint: str = "") -> str:
 
 
 def _is_rejected_by_server(error: ServerStartError) -> bool:
-    reason = _extract_fatal_message(" ".join(str(error).split()))
+    reason = _extract_fatal_message(one_line(error))
     return bool(reason) and not _SHORTAGE.search(reason)
 
 

@@ -1,12 +1,12 @@
 """The actions of the RDS Data API, and the two RDS actions that enable and disable it for a cluster."""
 
-import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
 from functools import partial
 from typing import Any
 
+from aurora_lab.common.threads import start_daemon
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
 from aurora_lab.emulator.controlplane.data_api.connect import load_session_class, open_data_api_session
@@ -233,7 +233,7 @@ def _execute_in_background(
         except Exception as error:  # Re-raised in the request's thread, where the API server handles it.
             future.set_exception(error)
 
-    threading.Thread(target=run, name="statement of the Data API", daemon=True).start()
+    start_daemon(run, name="statement of the Data API")
     try:
         return future.result(STATEMENT_TIMEOUT_SECONDS)
     except TimeoutError:

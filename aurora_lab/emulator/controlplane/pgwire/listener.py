@@ -12,6 +12,7 @@ from contextlib import closing, suppress
 from pathlib import Path
 from time import sleep
 
+from aurora_lab.common.threads import start_daemon
 from aurora_lab.common.tls import TlsContext
 from aurora_lab.emulator.controlplane.pgwire.messages import Channel, ClosedError
 from aurora_lab.emulator.dataplane.connections import Address
@@ -56,7 +57,7 @@ class PostgresListener(ABC):
         self._closed = False
         self._clients_lock = threading.Lock()
         self._clients: dict[socket.socket, str] = {}
-        threading.Thread(target=self._accept_loop, name=name, daemon=True).start()
+        start_daemon(self._accept_loop, name=name)
 
     @abstractmethod
     def serve_client(self, channel: Channel, host: str, options: dict[str, str]) -> None:
@@ -99,9 +100,7 @@ class PostgresListener(ABC):
                     return
                 sleep(ACCEPT_RETRY_SECONDS)
                 continue
-            threading.Thread(
-                target=self._handle_connection, args=(client,), name=f"{self._name}: a client", daemon=True
-            ).start()
+            start_daemon(self._handle_connection, client, name=f"{self._name}: a client")
 
     def _handle_connection(self, sock: socket.socket) -> None:
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

@@ -12,6 +12,7 @@ from datetime import UTC, datetime
 from time import monotonic
 from typing import Any, NamedTuple
 
+from aurora_lab.common.wording import one_line
 from aurora_lab.emulator.controlplane.iam_authentication.token_validation import (
     build_token_audience,
     token_rejection_reason,
@@ -246,9 +247,7 @@ class ProxyController(ReconcilingComponent):
             return self.region.clock.to_real_seconds((cached.proxy if cached else proxy)["IdleClientTimeout"])
 
         def log_pinned(reason: str, sql: str) -> None:
-            self._append_log_line(
-                name, PINNED_LOG_MESSAGE.format(reason=reason, sql=" ".join(sql.split())[:200])
-            )
+            self._append_log_line(name, PINNED_LOG_MESSAGE.format(reason=reason, sql=one_line(sql)[:200]))
 
         audience = build_token_audience(self.region, lambda token_host: token_host == host)
         return EndpointConfig(

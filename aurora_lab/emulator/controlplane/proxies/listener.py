@@ -3,12 +3,12 @@
 import asyncio
 import secrets
 import ssl
-import threading
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future
 from dataclasses import dataclass
 from pathlib import Path
 
+from aurora_lab.common.threads import start_daemon
 from aurora_lab.emulator.controlplane.pgwire.listener import PostgresListener
 from aurora_lab.emulator.controlplane.pgwire.login import (
     request_auth_token,
@@ -70,7 +70,7 @@ class ProxyListener(PostgresListener):
         self._sessions: dict[bytes, tuple[ProxySession, Callable[[], float]]] = {}
         self.loop = asyncio.new_event_loop()
         """The event loop that serves all authenticated clients."""
-        threading.Thread(target=self._run_loop, name="rds proxy: sessions", daemon=True).start()
+        start_daemon(self._run_loop, name="rds proxy: sessions")
         super().__init__("rds proxy", certificate, key)
 
     def serve_client(self, channel: Channel, host: str, options: dict[str, str]) -> None:

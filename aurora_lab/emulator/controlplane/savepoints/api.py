@@ -6,6 +6,7 @@ import threading
 from contextlib import suppress
 
 from aurora_lab.common.changes import read_changes
+from aurora_lab.common.threads import start_daemon
 from aurora_lab.emulator.controlplane.history import HistoryRecorder
 from aurora_lab.emulator.controlplane.lab_api.lookups import LabError
 from aurora_lab.emulator.controlplane.savepoints.holdings import LessonOwnership
@@ -141,7 +142,7 @@ class SavepointApi:
                         continue
                 return
 
-        threading.Thread(target=watch, name="aurora-lab-savepoint", daemon=True).start()
+        start_daemon(watch, name="aurora-lab-savepoint")
 
 
 def _read_strings(body: Document, name: str) -> list[str]:

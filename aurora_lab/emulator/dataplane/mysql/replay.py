@@ -17,6 +17,7 @@ from pymysql.cursors import Cursor
 from aurora_lab.common.disk import is_disk_full_error
 from aurora_lab.common.ports import find_free_port
 from aurora_lab.common.timeouts import wait_until
+from aurora_lab.common.wording import one_line
 from aurora_lab.emulator.dataplane.hard_links import copy_atomically
 from aurora_lab.emulator.dataplane.images import BackupError
 from aurora_lab.emulator.dataplane.mysql import binlog
@@ -164,7 +165,7 @@ def _replay_batches(servers: MySqlServers, data: Path, batches: Sequence[ReplayB
 def _missing_gtids(cursor: Cursor, gtids: str) -> str:
     cursor.execute("SELECT GTID_SUBTRACT(%s, @@global.gtid_executed)", (gtids,))
     ((missing,),) = cursor.fetchall()
-    return " ".join(missing.split())
+    return one_line(missing)
 
 
 def _apply_relay_log(cursor: Cursor) -> None:
