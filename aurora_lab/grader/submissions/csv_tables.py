@@ -195,7 +195,7 @@ def _read_and_decode(path: Path) -> tuple[str, CsvDialect]:
         raise TableError(f"{path} is larger than {MAX_TABLE_BYTES // 1_000_000} MB.")
     if content.startswith(WORKBOOK_SIGNATURES):
         raise TableError(f"{path} is a spreadsheet workbook. Save it as CSV.")
-    encoding = json.detect_encoding(content)
+    encoding: str = json.detect_encoding(content)
     try:
         text = content.decode(encoding)
     except UnicodeDecodeError:
