@@ -201,7 +201,7 @@ def test_command_lines_are_found_without_proc(monkeypatch: pytest.MonkeyPatch, t
 @pytest.mark.parametrize(
     ("command", "data", "name"),
     [
-        ("/bin/sh /opt/postgres -D /data -c cluster_name=a=b", "/data", "a=b"),
+        ("/opt/postgres -D /data -c cluster_name=a=b", "/data", "a=b"),
         ("postgres -c port=1 -x cluster_name=a -D /data", "/data", None),
         ("postgres -D", None, None),
         ("postgres --version", None, None),
