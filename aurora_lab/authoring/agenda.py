@@ -133,6 +133,8 @@ def plan_lesson(paths: CoursePaths, number: str, unit: int = SLOT_UNIT_MINUTES) 
         first_sentence = front.when_late.partition(". ")[0]
         skipped = tuple(name for name in re.findall(r"\d\d\.\d+", first_sentence) if name in minutes)
     exercise_minutes = sum(value for name, value in minutes.items() if name not in skipped)
+    if not all(minutes.values()):  # The table of minutes is optional.
+        exercise_minutes = max(exercise_minutes, front.minutes)
     talk_minutes = {**paths.owner(number).course.talk_minutes, **paths.course.talk_minutes}
     needed = exercise_minutes + talk_minutes.get(number, MIN_TALK_MINUTES)
     total = math.ceil(needed / unit) * unit

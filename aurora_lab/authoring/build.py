@@ -27,11 +27,11 @@ from jupyter_client.manager import AsyncKernelManager
 from nbclient import NotebookClient
 from nbclient.exceptions import CellExecutionError, CellTimeoutError, DeadKernelError
 
-from aurora_lab.authoring.check_trials import CELL_TIMEOUT_SECONDS, try_previous_solution, try_wrong_answers
+from aurora_lab.authoring.check_trials import CELL_TIMEOUT_SECONDS, try_checks
 from aurora_lab.authoring.lint import lint_exercises, lint_source
-from aurora_lab.authoring.outline import read_steps, strip_citations
+from aurora_lab.authoring.outline import read_steps
 from aurora_lab.authoring.outputs import (
-    keep_previous_solution,
+    has_same_code,
     minimize_plots,
     reuse_outputs,
     scrub_paths,
@@ -161,9 +161,7 @@ def _join_explanations(cells: Iterable[SourceCell]) -> list[SourceCell]:
 def _format_introduction(source: LessonSource) -> str:
     front_matter = source.front_matter
     objectives = "\n".join(f"- {item}" for item in front_matter.objectives)
-    has_citations = any(
-        cell.kind == "markdown" and strip_citations(cell.source) != cell.source for cell in source.cells
-    )
+    has_citations = any(re.search(r" \[\d+\.\d+\]", cell.source) for cell in source.cells)
     paragraphs = (
         f"# {front_matter.lesson} · {escape_markdown(front_matter.title)}",
         f"About {front_matter.minutes} minutes." + (objectives and f" Afterward, you can:\n\n{objectives}"),
@@ -250,7 +248,7 @@ def read_lesson(paths: CoursePaths, number: str) -> tuple[LessonSource, Lesson]:
 def build_lesson_files(
     paths: CoursePaths, number: str, *, check: bool, keep_outputs: bool = False, wrong_answers: bool = True
 ) -> list[str]:
-    """Build a lesson's notebooks, try its checks, and return any problems. Raise CourseError or SourceError.
+    """Build a lesson's notebooks, try its checks, and return any problems. Raise CourseError.
 
     With `check`, write nothing and report notebooks that differ from their source. This ignores the solved notebook's
     outputs, which contain times and random names. With `keep_outputs`, run nothing if the lesson's code is unchanged.
@@ -283,19 +281,24 @@ def build_lesson_files(
             locations = {cell.id: cell.location for cell in source.cells}
             return [f"{locations[cell_id]}: {message}" for cell_id, message in failures.items()]
         minimize_plots(solved, solved_target)
-        keep_previous_solution(solved, solved_target, previous)
+        if solved_target.exists() and not has_same_code(solved, solved_target):
+            previous.parent.mkdir(exist_ok=True)
+            previous.write_bytes(strip_outputs(solved_target.read_text("utf-8")).encode())
     solved.metadata["language_info"] = {"name": "python"}
     solved_target.write_text(notebooks.dumps(solved), encoding="utf-8")
     if is_reused:
         return []
     if previous.exists():
         print_to_stderr(f"Lesson {number}: grading the previous edition's solution ...")
-        for warning in try_previous_solution(previous, lesson):
-            print_to_stderr(warning)
+        for problem in try_checks(previous, lesson, prove=False):
+            print_to_stderr(
+                f"{problem}\n  Warning: this would cost learners with the previous edition a point. Make the check "
+                f"accept both. If nobody has that edition, delete {previous}."
+            )
     if not wrong_answers:
         return []
     print_to_stderr(f"Lesson {number}: trying unanswered cells and wrong answers ...")
-    return list(try_wrong_answers(solved_target, lesson))
+    return list(try_checks(solved_target, lesson, prove=True))
 
 
 def _run_solved(solved: Any, lesson: Lesson) -> dict[str, str]:
@@ -308,8 +311,7 @@ def _run_solved(solved: Any, lesson: Lesson) -> dict[str, str]:
             execute_notebook(solved, region.environment(), region.workspace, lesson.cell_seconds)
         except CourseError as error:
             # The notebook has stopped in the last cell that began.
-            cells = [cell for cell in solved.cells if cell.cell_type == "code"]
-            failed = max(cells, key=lambda cell: cell.execution_count or 0)
+            failed = max(solved.cells, key=lambda cell: cell.get("execution_count") or 0)
             return {failed.id: str(error)}
         scrub_paths(solved, {str(region.home.folder): "HOME", str(region.workspace): "."})
     return find_failed_checks(solved)
@@ -328,4 +330,5 @@ def _archive_replaced_edition(paths: CoursePaths, number: str, edition: str) -> 
 
 
 def _read_for_comparison(path: Path, *, executed: bool) -> str:
-    return strip_outputs(path.read_text(encoding="utf-8")) if executed else path.read_text(encoding="utf-8")
+    text = path.read_text(encoding="utf-8")
+    return strip_outputs(text) if executed else text

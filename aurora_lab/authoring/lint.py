@@ -3,12 +3,12 @@
 Style is the author's business. That of our own lessons is in `tests/support/course/style_rules.py`.
 """
 
+import re
 from collections.abc import Iterator, Mapping
 
 from aurora_lab.course.exercises import Exercise, Lesson, Wrong
 from aurora_lab.course.formats.lesson_source import REAL_AWS, ROLE_BY_MARKER, LessonSource, SourceCell
-from aurora_lab.course.real_aws.errors import RealAwsError
-from aurora_lab.course.real_aws.plan import MAGIC, magic_arguments, parse_plan
+from aurora_lab.course.real_aws.plan import MAGIC, magic_arguments
 
 
 def lint_source(source: LessonSource) -> Iterator[str]:
@@ -16,20 +16,14 @@ def lint_source(source: LessonSource) -> Iterator[str]:
     number = source.front_matter.lesson
     if not source.path.name.startswith(f"{number}_"):
         yield f'{source.path}:1: `lesson` is "{number}", but must be the two digits in the file\'s name, in quotes.'
-    real_aws_cells = [
-        cell
-        for cell in source.cells
-        if (cell.role, cell.kind) == (REAL_AWS, "code")
-        and not all(line.startswith("#") for line in cell.source.splitlines())
-    ]
+    has_plan = False
     for cell in source.cells:
-        problems = [*_lint_cell(cell, source)]
-        if cell in real_aws_cells:
-            problems += _lint_real_aws_cell(cell, number, is_first=cell is real_aws_cells[0])
-        yield from (f"{cell.location}: {problem}" for problem in problems)
+        for problem in _lint_cell(cell, source, has_plan=has_plan):
+            yield f"{cell.location}: {problem}"
+        has_plan |= cell.source.startswith(MAGIC)
 
 
-def _lint_cell(cell: SourceCell, source: LessonSource) -> Iterator[str]:
+def _lint_cell(cell: SourceCell, source: LessonSource, *, has_plan: bool) -> Iterator[str]:
     if cell.role == "check" and f'lab.check("{cell.exercise}"' not in cell.source.replace("'", '"'):
         yield f'this cell must call lab.check("{cell.exercise}").'
     if cell.picture:
@@ -39,20 +33,13 @@ def _lint_cell(cell: SourceCell, source: LessonSource) -> Iterator[str]:
         # Require Markdown syntax. GitHub and VS Code don't resolve attachments in <img> tags.
         if f"](attachment:{cell.picture})" not in cell.source:
             yield f"the prose does not show its picture. Add ![what it shows](attachment:{cell.picture})."
-
-
-def _lint_real_aws_cell(cell: SourceCell, lesson: str, *, is_first: bool) -> Iterator[str]:
-    """Check that the cell is opt-in, and that the first declares its resources for pricing."""
-    if not cell.source.startswith(MAGIC):
-        yield f"a cell tagged {REAL_AWS} must begin with {MAGIC}, or it would always run."
-    if line := magic_arguments(cell.source):
-        try:
-            if (planned := parse_plan(line).lesson) != lesson:
-                yield f"the plan is for lesson {planned}, but this is lesson {lesson}."
-        except RealAwsError as error:
-            yield str(error)
-    elif is_first:
-        yield f"the first AWS cell must declare its resources ({MAGIC} 05 | 1 Aurora ...)."
+    if (cell.role, cell.kind) == (REAL_AWS, "code") and re.search("(?m)^[^#]", cell.source):
+        if not cell.source.startswith(MAGIC):
+            yield f"a cell tagged {REAL_AWS} must begin with {MAGIC}, or it would always run."
+        # The first declares the resources, for their price. The rest of that plan is parsed when the cell runs.
+        plan = magic_arguments(cell.source)
+        if (plan or not has_plan) and not plan.startswith(number := source.front_matter.lesson):
+            yield f"this cell must declare its resources for this lesson ({MAGIC} {number} | 1 Aurora ...)."
 
 
 def lint_exercises(source: LessonSource, lesson: Lesson) -> Iterator[str]:

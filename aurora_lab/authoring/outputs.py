@@ -32,7 +32,7 @@ def scrub_paths(notebook: Any, replacements: Mapping[str, str]) -> None:
 
 def reuse_outputs(solved: Any, previous_path: Path) -> bool:
     """Copy the outputs of the previous solved notebook if its code is unchanged. Return whether they were copied."""
-    if not _has_same_code(solved, previous_path):
+    if not has_same_code(solved, previous_path):
         return False
     for cell, previous in zip(_code_cells(solved), _read_code_cells(previous_path), strict=True):
         cell.outputs = previous.outputs
@@ -40,16 +40,7 @@ def reuse_outputs(solved: Any, previous_path: Path) -> bool:
     return True
 
 
-def keep_previous_solution(solved: Any, previous_path: Path, target: Path) -> None:
-    """Copy the previous solved notebook's code to `target` if it has changed, for trying later checks on it."""
-    if previous_path.exists() and not _has_same_code(solved, previous_path):
-        previous = notebooks.read(previous_path)
-        previous.cells = _code_cells(previous)
-        target.parent.mkdir(exist_ok=True)
-        target.write_text(strip_outputs(notebooks.dumps(previous)), encoding="utf-8")
-
-
-def _has_same_code(solved: Any, path: Path) -> bool:
+def has_same_code(solved: Any, path: Path) -> bool:
     return [(cell.id, cell.source) for cell in _code_cells(solved)] == [
         (cell.id, cell.source) for cell in _read_code_cells(path)
     ]

@@ -119,6 +119,10 @@ COMMANDS_BY_AUDIENCE = {
         "kit": Subcommand(
             "aurora_lab.cli.teaching.build", "Write slides and printable notes for a workshop."
         ),
+        "new": Subcommand("aurora_lab.cli.teaching.build", "Start your own course, or add a lesson to it."),
+        "build": Subcommand(
+            "aurora_lab.cli.teaching.build", "Build the lessons' notebooks from their sources."
+        ),
         "notes": Subcommand(
             "aurora_lab.cli.teaching.build",
             "Print a lesson's instructor notes: timing, answers and known mistakes.",
@@ -129,9 +133,6 @@ COMMANDS_BY_AUDIENCE = {
         ),
     },
     "Contributing": {
-        "build": Subcommand(
-            "aurora_lab.cli.teaching.build", "Build the lessons' notebooks from their sources."
-        ),
         "bench": Subcommand(
             "aurora_lab.cli.contributing.bench",
             "Benchmark the lab on this machine, most figures against a baseline.",

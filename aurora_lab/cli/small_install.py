@@ -18,6 +18,7 @@ COURSE_COMMANDS = frozenset(
         "review",
         "shift",
         "class",
+        "new",
         "checkpoint",
         "serve",
         "build",

@@ -6,9 +6,10 @@ from dataclasses import replace
 import pytest
 
 from aurora_lab.authoring import agenda
-from aurora_lab.authoring.agenda import Agenda, Slot, find_workshop, plan_agenda
+from aurora_lab.authoring.agenda import Agenda, Slot, find_workshop, plan_agenda, plan_lesson
 from aurora_lab.course.places import find_places
 from support.builtin_course import LEARNING_PATHS
+from support.course.small_course import SOURCE, write_small_course
 
 
 @pytest.mark.parametrize(
@@ -84,3 +85,8 @@ def test_only_a_timed_path_or_exactly_its_lessons_are_a_workshop():
     )
     assert find_workshop(find_places(), half_day.lessons[1:], None) is None
     assert find_workshop(find_places(), half_day.lessons, replace(half_day, agenda=None)) is None
+
+
+def test_lesson_without_a_table_of_minutes_gets_the_minutes_of_its_front_matter(tmp_path) -> None:
+    slot = plan_lesson(write_small_course(tmp_path, SOURCE.replace("minutes: 3", "minutes: 20")), "90")
+    assert (slot.minutes, slot.talk_minutes) == (25, 5)

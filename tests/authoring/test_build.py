@@ -218,8 +218,7 @@ def runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
     patch_imports(
         monkeypatch,
         build,
-        try_wrong_answers=lambda solved, _lesson: runs.tried.append(solved.name) or (),
-        try_previous_solution=lambda previous, _lesson: runs.tried.append(previous.name) or (),
+        try_checks=lambda solved, _lesson, **_options: runs.tried.append(solved.name) or (),
     )
     return runs
 

@@ -61,6 +61,7 @@ def test_check_that_costs_the_previous_edition_a_point_gets_a_warning(tmp_path: 
     code, (warning, advice) = build(tmp_path, changed, CHECKS.replace("< 2", "< 3"), "--no-wrong-answers")
     assert (code, warning) == (
         0,
-        "checks/lesson_90.py:4: warning: the previous edition's solution now fails 90.1 Count: Too few.",
+        "checks/lesson_90.py:4: the solution fails 90.1 Count: Too few.",
     )
+    assert advice.startswith("  Warning: this would cost learners with the previous edition a point.")
     assert advice.endswith("delete solutions/.editions/previous_90.ipynb.")

@@ -3,8 +3,10 @@
 from pathlib import Path
 
 import pytest
+from markdown_it import MarkdownIt
 
 from aurora_lab.authoring.build import build_notebook, read_lesson
+from aurora_lab.authoring.notes import format_instructor_notes
 from aurora_lab.course.formats.lesson_source import SourceError
 from support.course.small_course import CHECKS, SOURCE, write_small_course
 
@@ -70,8 +72,7 @@ def test_mistake_in_the_source_is_named(tmp_path: Path, old: str, new: str, mess
         ('\n# %% [markdown] picture="a.png"\n# No picture.', "does not show its picture. Add"),
         (f"{REAL_AWS}make()", "must begin with %%real_aws, or it would always run"),
         (f"{REAL_AWS}# %%real_aws\nmake()", "must declare its resources"),
-        (f"{REAL_AWS}# %%real_aws 90 | a cluster\nmake()", "'a cluster' is not a valid plan item"),
-        (f"{REAL_AWS}# %%real_aws 03 | 1 Aurora db.t4g.medium\nmake()", "lesson 03, but this is lesson 90"),
+        (f"{REAL_AWS}# %%real_aws 03 | 1 Aurora db.t4g.medium\nmake()", "(%%real_aws 90 | 1 Aurora"),
     ],
 )
 def test_cell_that_would_not_work_is_reported_at_its_marker(tmp_path: Path, cell: str, message: str) -> None:
@@ -105,3 +106,9 @@ def test_exercise_that_would_not_work_is_reported_at_its_definition(
 def test_exercise_that_is_defined_twice_is_named(tmp_path: Path) -> None:
     problems = list_problems(tmp_path, checks=CHECKS + CHECKS.replace("check_cups", "check_more"))
     assert problems == ["checks/lesson_90.py:4: exercise 90.1 is defined twice."]
+
+
+def test_title_stays_text(tmp_path: Path) -> None:
+    lesson = read_lesson(write_small_course(tmp_path, SOURCE.replace("Cups", "Cups <b>and</b> *mugs*")), "90")
+    for text in (build_notebook(*lesson, solved=False).cells[0].source, format_instructor_notes(*lesson)):
+        assert "Cups &lt;b&gt;and&lt;/b&gt; *mugs*" in MarkdownIt().render(text)

@@ -48,7 +48,7 @@ def test_help_lists_each_command_once_under_audience_headings(run_cli: RunCli) -
     assert list(sections) == ["Learning", "The region", "Your application", "Teaching", "Contributing"]
     listed = [re.findall(r"^  (\S+)", rows, re.MULTILINE) for rows in sections.values()]
     assert sorted(name for names in listed for name in names) == sorted(COMMANDS)
-    assert [names[0] for names in listed] == ["open", "start", "drill", "class", "build"]
+    assert [names[0] for names in listed] == ["open", "start", "drill", "class", "bench"]
 
 
 def test_short_help_option_lists_the_commands(run_cli: RunCli, monkeypatch: pytest.MonkeyPatch) -> None:

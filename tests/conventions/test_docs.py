@@ -6,14 +6,14 @@ from pathlib import Path
 
 import pytest
 
+from aurora_lab.authoring.build import read_lesson
 from aurora_lab.cli.commands import COMMANDS
-from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.formats.lesson_source import read_source
 from aurora_lab.course.places import read_catalog
 from aurora_lab.course.workspace import Workspace
 from aurora_lab.manual.site.facts import TABLE_MARKER, insert_fact_table
 from aurora_lab.manual.site.lessons import EXERCISE_LINK
 from support import ROOT
+from support.course.small_course import write_small_course
 
 READMES = [ROOT / "README.md", *ROOT.glob("[!.]*/README.md"), *ROOT.glob("docker/*/README.md")]
 MANUAL = [ROOT / "CHANGELOG.md", *ROOT.glob("docs/**/*.md"), *ROOT.glob(".github/*.md")]
@@ -84,14 +84,13 @@ def test_documented_commands_match_actual_commands() -> None:
 
 
 def test_documented_example_lesson_and_check_load_and_match(tmp_path: Path) -> None:
-    (tmp_path / "lesson_90").mkdir()
-    for page, name in (("writing-lessons", "90_tea.py"), ("writing-checks", "lesson_90/e01_cluster.py")):
-        text = read_page(f"docs/contributing/{page}.md")
-        example, *_ = re.findall(r"^```python\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
-        (tmp_path / name).write_text(example, encoding="utf-8")
-    cells = read_source(tmp_path / "90_tea.py").cells
-    lesson = load_lesson(tmp_path / "lesson_90")
-    assert {cell.exercise for cell in cells if cell.exercise} == set(lesson.exercises)
+    text = read_page("docs/instructors/your-own-course.md")
+    source, checks = re.findall(r"^```python\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
+    course = write_small_course(tmp_path, source, checks)
+    (settings,) = re.findall(r"^```toml\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
+    (tmp_path / "course.toml").write_text(settings, encoding="utf-8")
+    assert list(read_lesson(course, "90")[1].exercises) == ["90.1"]
+    assert course.course.paths["on-call"].lessons == tuple(course.lesson_numbers())
 
 
 def test_every_page_of_the_manual_is_reachable_from_the_readme() -> None:

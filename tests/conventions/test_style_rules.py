@@ -78,6 +78,10 @@ def _remove_citations(source: LessonSource) -> LessonSource:
         (_with_prose("$0.26 and $0.52 an hour, in 2026-03 [8.16]."), "are shown as a formula"),
         (_with_prose("This is so [3.1, 3.2]."), "is not a citation; write each as [3.11]"),
         (_with_prose("This is so (FACTS 3.1)."), "is not a citation"),
+        (
+            lambda source: _replace_first_cell(source, "code", "%%real_aws 05 | a cluster\nmake()"),
+            "'a cluster' is not a valid plan item",
+        ),
         (_with_front_matter(minutes=600), "600 minutes"),
         (_with_front_matter(objectives=(" ",)), "names no objective"),
         (_with_front_matter(when_late=""), "what to leave out when late"),

@@ -1,4 +1,4 @@
-"""The build, notes, kit and handout commands, which generate material from the lesson sources."""
+"""The commands for authors: new starts a course, and build, notes, kit and handout generate its material."""
 
 from datetime import datetime
 from functools import partial
@@ -7,17 +7,34 @@ from pathlib import Path
 import click
 
 from aurora_lab.cli.errors import CommandError
-from aurora_lab.course.places import CourseError, CoursePaths, find_places
+from aurora_lab.course.places import COURSE_FILE, CourseError, CoursePaths, find_places
 lazy from aurora_lab.authoring import animation as readme_animation
 lazy from aurora_lab.authoring.build import build_lesson_files
 lazy from aurora_lab.authoring.generated_blocks import update_generated_blocks
 lazy from aurora_lab.authoring.handout import write_handout, write_personal_handouts
 lazy from aurora_lab.authoring.kit import write_kit
 lazy from aurora_lab.authoring.notes import format_instructor_notes
+lazy from aurora_lab.authoring.scaffold import write_course, write_lesson
 lazy from aurora_lab.course.exercises import load_lesson
-lazy from aurora_lab.course.formats.lesson_source import SourceError, read_source
+lazy from aurora_lab.course.formats.lesson_source import read_source
 lazy from aurora_lab.grader.submissions.roster import RosterError, read_roster
 lazy from aurora_lab.grader.submissions.uploads import describe_upload, read_upload_paths, write_upload_zip
+
+
+@click.command("new")
+@click.argument("folder", type=click.Path(path_type=Path, file_okay=False, resolve_path=True))
+def new_command(folder: Path) -> None:
+    """Start your own course in FOLDER, with an example lesson and a grading workflow. Nothing is overwritten.
+
+    Inside a course, FOLDER is the name of a lesson to add, such as `backups`.
+    """
+    for course in (folder, *folder.parents):
+        if (course / COURSE_FILE).is_file():
+            write_lesson(CoursePaths(course), "new_lesson" if folder == course else folder.name)
+            break
+    else:
+        write_course(folder)
+    click.echo("Next, in the course's folder: uv run aurora-lab build")
 
 
 @click.command("build")
@@ -46,18 +63,17 @@ def build_command(
         return
     problems = []
     for number in _resolve_lesson_numbers(paths, lessons):
+        if paths.owner(number) != paths:
+            click.echo(f"Lesson {number} comes built with aurora-lab.", err=True)
+            continue
         click.echo(f"Lesson {number}: {'checking' if check else 'building'} ...", err=True)
         try:
             problems += build_lesson_files(
                 paths, number, check=check, keep_outputs=keep_outputs, wrong_answers=not no_wrong_answers
             )
-        except (CourseError, SourceError) as error:
+        except CourseError as error:
             problems.append(str(error))
-    try:
-        problems = problems or list(update_generated_blocks(paths, check=check))
-    except SourceError as error:
-        problems = [str(error)]
-    if problems:
+    if problems := problems or list(update_generated_blocks(paths, check=check)):
         raise CommandError("\n".join(problems))
 
 
@@ -67,12 +83,9 @@ def notes_command(lesson: str) -> None:
     """Print the instructor's notes of LESSON (a number) as Markdown: tasks, minutes, answers, known mistakes."""
     paths = find_places()
     (number,) = _resolve_lesson_numbers(paths, (lesson,))
-    try:
-        notes = format_instructor_notes(
-            read_source(paths.source_path(number)), load_lesson(paths.checks_path(number))
-        )
-    except SourceError as error:
-        raise CommandError(str(error)) from error
+    notes = format_instructor_notes(
+        read_source(paths.source_path(number)), load_lesson(paths.checks_path(number))
+    )
     click.echo(notes, nl=False)
 
 
@@ -113,8 +126,6 @@ def kit_command(folder: Path, lessons: tuple[str, ...], start: datetime | None) 
         index = write_kit(
             paths, numbers, folder.expanduser(), path, start_minutes, warn=partial(click.echo, err=True)
         )
-    except (CourseError, SourceError) as error:
-        raise CommandError(str(error)) from error
     except OSError as error:
         raise CommandError(
             f"The kit can't be written to {folder} ({error}). Choose another folder."

@@ -33,6 +33,8 @@ from aurora_lab.course.formats import light_schema  # noqa: F401 - must precede 
 import jupytext  # type: ignore[import-untyped]
 import yaml
 
+from aurora_lab.course.places import CourseError
+
 ANSWER_PROMPT = "# Your answer goes here."
 SOLUTION_BEGIN = "### BEGIN SOLUTION"
 SOLUTION_END = "### END SOLUTION"
@@ -57,7 +59,7 @@ LEARNER_ROLES = frozenset({"answer", "prediction"})
 """The roles of the cells that belong to the learner."""
 
 
-class SourceError(Exception):
+class SourceError(CourseError):
     """A lesson's source is invalid. The message gives the location."""
 
 

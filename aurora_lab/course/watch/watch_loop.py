@@ -25,7 +25,7 @@ from aurora_lab.common.type_aliases import LineWriter
 from aurora_lab.course.checking.checker import ExerciseMetadata
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.exercises import Evidence
-from aurora_lab.course.formats.lesson_source import GIVEN, SourceError
+from aurora_lab.course.formats.lesson_source import GIVEN
 from aurora_lab.course.formats.notebooks import Notebook, NotebookError, cell_mark
 from aurora_lab.course.lab import Lab
 from aurora_lab.course.places import CourseError
@@ -79,7 +79,7 @@ class WatchContext:
     runner: CellRunner | None
     """None if the notebook's kernel runs the cells."""
     get_solution: Callable[[str], str]
-    """Returns the solution of an exercise. Raises CourseError, SourceError."""
+    """Returns the solution of an exercise. Raises CourseError."""
     back_up: Callable[[Path], Path]
     """Copies the learner's file, and returns the path of the copy."""
     print_line: LineWriter
@@ -204,7 +204,7 @@ class WatchLoop:
             return
         try:
             text = self.context.get_solution(self.current)
-        except CourseError, SourceError:
+        except CourseError:
             self.context.print_line(
                 "The solutions are not installed here. They are in the project's folder `solutions`."
             )

@@ -16,7 +16,7 @@ def render() -> Iterator[str]:
     yield "# The API for checks"
     yield (
         "A check is a function of `region` and `evidence`. This page lists [`region`'s methods](#the-region-object) "
-        "and what a check imports. [Writing checks](../contributing/writing-checks.md) has an example, and explains "
+        "and what a check imports. [Writing checks](../contributing/writing-checks.md) explains "
         "the arguments of `@exercise`."
     )
     yield "## The region object"

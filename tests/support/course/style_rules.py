@@ -16,6 +16,8 @@ from aurora_lab.course.formats.lesson_source import (
     find_solution,
     strip_solution,
 )
+from aurora_lab.course.real_aws.errors import RealAwsError
+from aurora_lab.course.real_aws.plan import MAGIC, magic_arguments, parse_plan
 
 MAX_CODE_LINES = 25
 MAX_CODE_WIDTH = 92
@@ -81,6 +83,11 @@ def _lint_cell(cell: SourceCell) -> Iterator[str]:
 
 
 def _lint_code(cell: SourceCell) -> Iterator[str]:
+    if cell.source.startswith(MAGIC) and (plan := magic_arguments(cell.source)):
+        try:
+            parse_plan(plan)
+        except RealAwsError as error:
+            yield str(error)
     visible_source = strip_solution(cell.source) if cell.role in LEARNER_ROLES else cell.source
     line_count = len(visible_source.splitlines())
     if line_count > MAX_CODE_LINES:
