@@ -212,7 +212,7 @@ for _ in range(3):
 lab.reveal("09.3")
 
 # %% [markdown]
-# ### 09.3 Index the table
+# ### 09.3 Put a price on the lookup
 
 # %% [markdown] tags=["result"]
 # Use `parcels.query("...")` to create an index named `parcel_address` that speeds up the query. The rest of the cell

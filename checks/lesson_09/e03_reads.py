@@ -33,7 +33,7 @@ def _other_index_code(columns: str) -> str:
 
 @exercise(
     "09.3",
-    "Index the table",
+    "Put a price on the lookup",
     hints=[
         "Without an index, PostgreSQL has to read every row to find one address.",
         "Index the column in the `where` clause of `LOOKUP`.",

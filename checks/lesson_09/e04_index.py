@@ -97,7 +97,8 @@ def check_unused_index_dropped(region: RegionView, evidence: Evidence) -> Passed
     if not has_index[ADDRESS_INDEX_PREFIX]:
         raise Mistake("the-wrong-one", seen, expected)
     if has_index[NOTE_INDEX_PREFIX]:
-        _read_io_counts(evidence, "with_index")  # Raises if the learner hasn't started yet.
+        for name in ("with_index", "without_index"):
+            _read_io_counts(evidence, name)  # Raises if the learner hasn't come this far.
         raise Mistake("still-there", seen, expected)
     if not has_index["(id"]:
         raise Mistake(

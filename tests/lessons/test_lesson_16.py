@@ -12,6 +12,7 @@ from aurora_lab.common import timeouts
 from aurora_lab.course.checking.verdicts import Verdict, run_check
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
+from support.course.lesson_sources import load_source
 
 pytestmark = pytest.mark.extended
 
@@ -144,3 +145,10 @@ def test_save_that_stores_nothing_fails_despite_earlier_rows(
 )
 def test_unattended_incident_passes_only_if_timeout_ended_it(ended_by: str | None, mistake: str) -> None:
     assert run_exercise_check("16.6", None, ended_by=ended_by).name == mistake
+
+
+def test_first_task_leaves_the_fix_to_the_learner() -> None:
+    cells = load_source("16").cells
+    answer = next(index for index, cell in enumerate(cells) if cell.id == "answer-16-1")
+    assert "16.1" in cells[answer - 1].source
+    assert "index" not in (cells[answer - 1].source + LESSON["16.1"].title).lower()

@@ -1,5 +1,7 @@
 """Tests that a check passes only for what the answer cell does now, as in grading."""
 
+import re
+
 import pytest
 
 from aurora_lab.common.home_layout import inspect_home
@@ -80,3 +82,19 @@ fleet.run_outage_test(report)
         kernel.solve_up_to("13.5")
         assert "duplicate key" in kernel.answer("13.5", answer).text
         assert "raised an error" in kernel.check("13.5")
+
+
+def test_card_of_the_unused_index_counts_no_writes_of_an_undo():
+    wrong = load_lesson(find_places().checks_path("09"))["09.4"].wrong
+    with start_learner_kernel("09") as kernel:
+        kernel.solve_up_to("09.4")
+        kernel.answer("09.4", "with_index = meter.execute(ADD_PARCELS)\nwithout_index = ...")
+        assert "nothing in the variable `without_index`" in kernel.check("09.4")
+        kernel.answer("09.4", wrong["the-wrong-one"].source)
+        assert "not yet" in kernel.check("09.4")
+        kernel.answer("09.4")
+        card = " ".join(kernel.check("09.4").split())
+        assert ": passed" in card
+        with_index, without_index = map(int, re.findall(r"(\d+) log writes", card))
+        # Full-page images after the undo's checkpoint would make it seven times as many.
+        assert without_index <= with_index < 3 * without_index

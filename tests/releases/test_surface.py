@@ -165,6 +165,8 @@ def test_reference_has_every_name_that_the_newest_release_documents(page: str) -
 
 def test_modules_that_the_newest_manual_runs_still_exist() -> None:
     commands = find_released_text(NEWEST_RELEASE, r"[-]m aurora_lab[a-z_.]+", "docs", ":!docs/contributing")
+    # This one stands only in the HTML comment of generated pages, which is for contributors.
+    commands = [command for command in commands if not command.endswith("authoring.reference")]
     assert [command for command in commands if not find_spec(command.split()[1])] == []
 
 
