@@ -13,7 +13,6 @@ import urllib.request
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
-from functools import cached_property
 from pathlib import Path
 from typing import Any
 
@@ -39,7 +38,8 @@ from aurora_lab.emulator.endpoints.names import EndpointKind, dsql_endpoint, par
 REQUEST_TIMEOUT_SECONDS = 20.0
 """The timeout for one request to the region, which usually takes milliseconds, or seconds on a busy machine."""
 LAZY_SERVICE_TIMEOUT_SECONDS = 60.0
-"""The timeout for CloudWatch and KMS, which the region loads on first use."""
+LAZY_SERVICES = ("cloudwatch", "ec2", "kms")
+"""The region loads these on first use."""
 DNS_TTL_SECONDS = 5.0
 """The TTL in AWS's zones (FACTS 3.16). The lab clock makes it shorter."""
 _NO_PROXY_OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -93,12 +93,13 @@ class RegionView:
     def __init__(self, info: RegionInfo, ca_file: Path) -> None:
         self.info = info
         self._ca_file = ca_file
+        self._client = functools.cache(self._create_client)
         # The lesson that is being checked, if the region records which resources are that lesson's.
         self.lesson = ""
 
     @classmethod
     def from_home(cls, home: Home) -> RegionView:
-        """Return a view of the region that runs in this home. Raise RegionGoneError if none does."""
+        """Return a view of the region that runs in this home, for use outside a check. Raises RegionGoneError."""
         info = home.info()
         if info is None:
             raise RegionGoneError("No region is running. Start it with `aurora-lab start` in a terminal.")
@@ -110,35 +111,17 @@ class RegionView:
 
     # AWS APIs
 
-    @cached_property
-    def _rds(self) -> Any:
-        return self._create_client("rds")
-
-    @cached_property
-    def _autoscaling(self) -> Any:
-        return self._create_client("application-autoscaling")
-
-    @cached_property
-    def _dsql(self) -> Any:
-        return self._create_client("dsql")
-
-    @cached_property
-    def _cloudwatch(self) -> Any:
-        return self._create_client("cloudwatch", LAZY_SERVICE_TIMEOUT_SECONDS)
-
-    def _create_client(self, service: str, read_timeout: float = REQUEST_TIMEOUT_SECONDS) -> Any:
+    def _create_client(self, service: str) -> Any:
         return create_region_client(
             self.info,
             service,
             botocore_session(),
             connect_timeout=REQUEST_TIMEOUT_SECONDS,
-            read_timeout=read_timeout,
+            read_timeout=LAZY_SERVICE_TIMEOUT_SECONDS
+            if service in LAZY_SERVICES
+            else REQUEST_TIMEOUT_SECONDS,
             retries={"total_max_attempts": 1},
         )
-
-    def warm_up(self) -> None:
-        """Load the API model in advance, because that takes longer than a request."""
-        self.cluster("none")
 
     def cluster(self, identifier: str) -> Document | None:
         """Return the DB cluster from DescribeDBClusters, or None."""
@@ -203,11 +186,13 @@ class RegionView:
 
     def logs(self, instance: str, count: int) -> list[str] | None:
         """Return the tails of an instance's `count` newest server log files, newest first, or None."""
-        if self.instance(instance) is None:
+        if not self.instance(instance):
             return None
         files = self._describe_all("describe_db_log_files", DBInstanceIdentifier=instance)
         files.sort(key=lambda file: -file["LastWritten"])
-        download = functools.partial(self._rds.download_db_log_file_portion, DBInstanceIdentifier=instance)
+        download = functools.partial(
+            self._client("rds").download_db_log_file_portion, DBInstanceIdentifier=instance
+        )
         portions = [
             _request(functools.partial(download, LogFileName=file["LogFileName"])) for file in files[:count]
         ]
@@ -220,12 +205,15 @@ class RegionView:
 
     def backtracks(self, cluster: str) -> list[Document] | None:
         """Return the backtracks of an Aurora MySQL cluster, newest first, or None."""
-        return _find_all(self._rds, "describe_db_cluster_backtracks", DBClusterIdentifier=cluster)
+        return _find_all(self._client("rds"), "describe_db_cluster_backtracks", DBClusterIdentifier=cluster)
 
     def parameters(self, group: str) -> dict[str, str] | None:
         """Return the values that were set in a DB cluster parameter group, or None if there is no such group."""
         parameters = _find_all(
-            self._rds, "describe_db_cluster_parameters", DBClusterParameterGroupName=group, Source="user"
+            self._client("rds"),
+            "describe_db_cluster_parameters",
+            DBClusterParameterGroupName=group,
+            Source="user",
         )
         if parameters is None:
             return None
@@ -233,7 +221,7 @@ class RegionView:
 
     def branches(self, cluster: str) -> dict[str, Document] | None:
         """Return the cluster's branches from DescribeBranches, by name, or None."""
-        branches = _find_all(self._rds, "describe_branches", DBClusterIdentifier=cluster)
+        branches = _find_all(self._client("rds"), "describe_branches", DBClusterIdentifier=cluster)
         return None if branches is None else {item["BranchName"]: item for item in branches}
 
     def blue_green_deployments(self) -> list[Document]:
@@ -242,8 +230,7 @@ class RegionView:
 
     def subnet_group(self, name: str) -> Document | None:
         """Return the DB subnet group from DescribeDBSubnetGroups, or None."""
-        groups = self._describe_all("describe_db_subnet_groups")
-        return next((item for item in groups if item["DBSubnetGroupName"] == name), None)
+        return _first(self._describe_all("describe_db_subnet_groups", DBSubnetGroupName=name))
 
     def security_groups(self, name: str) -> list[Document]:
         """Return the security groups with this name from DescribeSecurityGroups. Each VPC can have one."""
@@ -254,12 +241,13 @@ class RegionView:
         return self._find_security_groups("group-id", ids) if ids else []
 
     def _find_security_groups(self, field: str, values: list[str]) -> list[Document]:
-        ec2 = self._create_client("ec2", LAZY_SERVICE_TIMEOUT_SECONDS)
-        return _paginate(ec2, "describe_security_groups", Filters=[{"Name": field, "Values": values}])
+        return _paginate(
+            self._client("ec2"), "describe_security_groups", Filters=[{"Name": field, "Values": values}]
+        )
 
     def alarm(self, name: str) -> Document | None:
         """Return the metric alarm from CloudWatch's DescribeAlarms, or None."""
-        return _first(_paginate(self._cloudwatch, "describe_alarms", AlarmNames=[name]))
+        return _first(_paginate(self._client("cloudwatch"), "describe_alarms", AlarmNames=[name]))
 
     def event_subscriptions(self) -> list[Document]:
         """Return all subscriptions from DescribeEventSubscriptions."""
@@ -267,8 +255,7 @@ class RegionView:
 
     def key_state(self, key: str) -> str | None:
         """Return the state of a KMS key, such as `Enabled` or `Disabled`, or None for an unknown key."""
-        kms = self._create_client("kms", LAZY_SERVICE_TIMEOUT_SECONDS)
-        return _request(lambda: str(kms.describe_key(KeyId=key)["KeyMetadata"]["KeyState"]))
+        return _request(lambda: str(self._client("kms").describe_key(KeyId=key)["KeyMetadata"]["KeyState"]))
 
     def scalable_target(self, cluster: str) -> Document | None:
         """Return the scalable target for the cluster's readers from DescribeScalableTargets, or None."""
@@ -292,15 +279,21 @@ class RegionView:
         """Return the GetCluster response of each DSQL cluster, by identifier."""
         return {
             item["identifier"]: cluster
-            for item in _paginate(self._dsql, "list_clusters")
-            if (cluster := _request(functools.partial(self._dsql.get_cluster, identifier=item["identifier"])))
+            for item in _paginate(self._client("dsql"), "list_clusters")
+            if (
+                cluster := _request(
+                    functools.partial(self._client("dsql").get_cluster, identifier=item["identifier"])
+                )
+            )
         }
 
     def _describe_scaling(self, action: str, **parameters: Any) -> list[Document]:
-        return _paginate(self._autoscaling, action, ServiceNamespace="rds", **parameters)
+        return _paginate(
+            self._client("application-autoscaling"), action, ServiceNamespace="rds", **parameters
+        )
 
     def _describe_all(self, action: str, **parameters: Any) -> list[Document]:
-        return _paginate(self._rds, action, **parameters)
+        return _paginate(self._client("rds"), action, **parameters)
 
     # SQL
 
@@ -344,7 +337,9 @@ class RegionView:
 
     def token_login(self, host: str, user: str = "postgres", database: str = "postgres") -> Login:
         """Return a login for `query` with a new IAM auth token. The defaults are those of express configuration."""
-        return Login(user, self._rds.generate_db_auth_token(host, self._endpoint_port(host), user), database)
+        return Login(
+            user, self._client("rds").generate_db_auth_token(host, self._endpoint_port(host), user), database
+        )
 
     def can_log_in_to_mysql(self, host: str, login: Login) -> bool | None:
         """Return whether an Aurora MySQL endpoint accepts the login, or None. Raise SqlError for any other failure."""
@@ -388,7 +383,7 @@ class RegionView:
     def query_dsql(self, identifier: str, query: str) -> list[Row]:
         """Run a query on a new connection to a DSQL cluster, as the user `admin`. Raises SqlError."""
         host = dsql_endpoint(identifier, self.info.region)
-        token = self._dsql.generate_db_connect_admin_auth_token(host, self.info.region)
+        token = self._client("dsql").generate_db_connect_admin_auth_token(host, self.info.region)
         return self.query(host, query, Login("admin", token, "postgres"))
 
     # The lab's API (/_lab/)
@@ -409,7 +404,7 @@ class RegionView:
 
     def has_master_password(self, cluster: str, password: str) -> bool | None:
         """Return whether this is the cluster's master password, or None. Unlike a login, it needs no instance."""
-        if self.cluster(cluster) is None:
+        if not self.cluster(cluster):
             return None
         return bool(
             self._call_lab_api("master-password", {"cluster": cluster, "password": password})["matches"]
@@ -450,7 +445,7 @@ class RegionView:
     def metered_usage(self, cluster: str) -> MeteredUsage | None:
         """Return the cluster's billable usage so far, or None if no cluster ever had this name."""
         try:
-            source = CloudWatchMetrics(self._cloudwatch)
+            source = CloudWatchMetrics(self._client("cloudwatch"))
             return measure_cluster_usage(self._call_lab_api("ledger"), source, cluster)
         except UnknownClusterError:
             return None
@@ -459,7 +454,7 @@ class RegionView:
 
     def metric(self, cluster: str, name: str, since: datetime) -> list[tuple[datetime, float]]:
         """Return the CloudWatch data points of a cluster's metric since a given time, oldest first."""
-        source = CloudWatchMetrics(self._cloudwatch)
+        source = CloudWatchMetrics(self._client("cloudwatch"))
         try:
             return list(source.fetch_series(name, "DBClusterIdentifier", cluster, since, datetime.now(UTC)))
         except RegionError as error:
@@ -471,7 +466,7 @@ class RegionView:
         Each item has "instance" and "points". A point has its time (seconds since the epoch), "acus" and the lab
         clock's "scale", and applies until the next point.
         """
-        if self.cluster(cluster) is None:
+        if not self.cluster(cluster):
             return None
         return list(self._call_lab_api("capacity", cluster=cluster)["instances"])
 

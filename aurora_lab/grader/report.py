@@ -359,13 +359,12 @@ def format_markdown(
     sandboxes = Counter(submission.sandbox for submission in submissions if submission.sandbox)
     for sandbox, count in sandboxes.most_common():
         share = f" ({count} of the files)" if len(sandboxes) > 1 else ""
-        lines += ["", f"Graded {escape_markdown(sandbox)}{share}."]
-    if changes:
-        lines += ["", *format_table("Changed by hand", ("learner", "exercise", "points", "reason"), changes)]
+        lines += [f"Graded {escape_markdown(sandbox)}{share}.", ""]
+    lines += format_table("Changed by hand", ("learner", "exercise", "points", "reason"), changes)
     for owner, file, submission in entries:
         heading = one_line(f"{owner}: {file}" if owner else file)
-        lines += ["", f"## {escape_markdown(heading)}", "", *_format_results(submission)]
-    return "\n".join(lines) + "\n"
+        lines += [f"## {escape_markdown(heading)}", "", *_format_results(submission), ""]
+    return "\n".join(lines)
 
 
 def _format_results(submission: Submission) -> Iterator[str]:
@@ -421,9 +420,10 @@ def join_names(names: Iterable[str]) -> str:
     return ("; " if any("," in name for name in ordered) else ", ").join(ordered)
 
 
-def format_table(title: str, header: Sequence[str], rows: Iterable[Sequence[str]]) -> list[str]:
-    """Return the lines of a Markdown table, below its heading."""
-    return [f"## {title}", "", _format_row(header), "|---" * len(header) + "|", *map(_format_row, rows)]
+def format_table(title: str, header: Sequence[str], rows: Sequence[Sequence[str]]) -> list[str]:
+    """Return the lines of a Markdown table, between its heading and a blank line. Without rows, return none."""
+    lines = [f"## {title}", "", _format_row(header), "|---" * len(header) + "|", *map(_format_row, rows), ""]
+    return lines if rows else []
 
 
 def _format_row(cells: Sequence[str]) -> str:

@@ -103,7 +103,7 @@ class CheckerServer:
     def warm_up(self) -> None:
         """Load the API client in advance, so that the first check is as fast as later ones."""
         with contextlib.suppress(RegionGoneError):
-            self.region_view().warm_up()
+            self.region_view().cluster("none")  # loads the API model, which takes longer than a request
 
 
 def describe_exercise(exercise: Exercise) -> ExerciseMetadata:

@@ -41,7 +41,7 @@ from aurora_lab.grader.submissions.csv_tables import (
     read_csv_table,
 )
 from aurora_lab.grader.submissions.gradebook_columns import visible_name
-from aurora_lab.grader.submissions.learners import Learner, LearnerIndex, LearnerKey
+from aurora_lab.grader.submissions.learners import Learner, LearnerIndex
 from aurora_lab.grader.submissions.roster import Roster, Submitter
 
 ADJUSTMENTS_FILE = "adjustments.csv"
@@ -117,8 +117,8 @@ class Adjustments:
     separator: str = ","
 
     @cached_property
-    def _by_learner(self) -> defaultdict[LearnerKey | None, list[Adjustment]]:
-        index = defaultdict[LearnerKey | None, list[Adjustment]](list)
+    def _by_learner(self) -> dict[object, list[Adjustment]]:
+        index: dict[object, list[Adjustment]] = defaultdict(list)
         for entry in self.entries:
             index[entry.learner.key if entry.learner else None].append(entry)
         return index

@@ -75,7 +75,7 @@ def format_missed_exercises(missed: Sequence[MissedExercise]) -> list[str]:
         (item.title, item.share, str(item.wrong), str(item.unanswered), item.common_mistake)
         for item in missed
     ]
-    return [*format_table("What most learners missed", header, rows), ""] if rows else []
+    return format_table("What most learners missed", header, rows)
 
 
 def format_learners(
@@ -113,7 +113,7 @@ def format_learners(
         )
     table.sort(key=lambda cells: (name_sort_key(cells[0]), cells[1]))
     header = ("learner", "lesson", "points", "gradebook")[:width]
-    return [*format_table("Learners", header, table), ""] if table else []
+    return format_table("Learners", header, table)
 
 
 def _format_mark(learner: Learner, assignment: Assignment) -> str:

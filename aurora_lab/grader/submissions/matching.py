@@ -58,9 +58,8 @@ def describe_matches(
         column = find_column(roster, assignment.column)
         without = learners.without_submission(assignment.lesson)
         if missing := [learner.name for learner in without if not roster.is_excused(learner.row, column)]:
-            names = join_names(missing)
-            if len(missing) > MAX_PRINTED_NAMES and not dry_run:
-                names = f"{len(missing):,} learners, whom grades.md lists"
+            is_short = dry_run or len(missing) <= MAX_PRINTED_NAMES
+            names = join_names(missing) if is_short else f"{len(missing)} learners, whom grades.md lists"
             yield f"No submission for lesson {assignment.lesson}: {names}."
     usable = {learners.learner_for(item) for item in copies if not item.trouble}
     if unusable := people - usable:

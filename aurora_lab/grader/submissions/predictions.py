@@ -23,20 +23,14 @@ def read_predictions(notebook: Notebook) -> dict[str, str]:
 
 
 def format_wrong_predictions(submissions: Sequence[Submission]) -> list[str]:
-    """Return a table of the predictions that more than half of those who made them got wrong, the worst first."""
+    """Return a table of the predictions that more than half of those who made them got wrong."""
     counts = Counter(choice for item in submissions for choice in item.predictions.items())
-    lessons = {item.lesson for item in submissions if item.predictions}
     rows = []
-    for name, exercise in (entry for lesson in lessons for entry in load_exercises(lesson).items()):
-        if (prediction := exercise.prediction) is None:
-            continue
-        wrong = Counter({letter: counts[name, letter] for letter in prediction.letters})
-        total = wrong.total()
-        del wrong[prediction.right]
-        if 2 * wrong.total() > total:
-            ((letter, count),) = wrong.most_common(1)
-            cells = f"{name} {exercise.title}", f"{wrong.total()} of {total}", f"{count}×: {letter}"
-            rows.append((-wrong.total(), (*cells, f"{prediction.right}: {prediction.why}")))
-    header = ("exercise", "wrong", "most common wrong choice", "right choice")
-    table = format_table("Predictions that most learners got wrong", header, [row for _, row in sorted(rows)])
-    return [*table, ""] if rows else []
+    for lesson in sorted({item.lesson for item in submissions}):
+        for name, exercise in load_exercises(lesson).items():
+            if prediction := exercise.prediction:
+                choices = {letter: counts[name, letter] for letter in prediction.letters}
+                if 2 * choices[prediction.right] < sum(choices.values()):
+                    votes = ", ".join(f"{count}× {letter}" for letter, count in choices.items())
+                    rows.append((f"{name} {exercise.title}", votes, f"{prediction.right}: {prediction.why}"))
+    return format_table("Predictions that most learners got wrong", ("exercise", "chosen", "right"), rows)

@@ -4,15 +4,17 @@ import ast
 import inspect
 import textwrap
 from annotationlib import Format
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import pairwise
 from typing import Any
 
 from aurora_lab.manual.reference.markdown import format_code, format_docstring, format_list, format_prose
 
-MAX_SIGNATURE_WIDTH = 88
+MAX_SIGNATURE_WIDTH = 72
+"""Without the return type."""
 
 
 @dataclass(frozen=True)
@@ -36,11 +38,9 @@ def find_members(cls: type) -> list[Member]:
     return [members[name] for name in sorted(members) if not name.startswith("_")]
 
 
-def render_members(cls: type, receiver: str, level: int, omit: Collection[str] = ()) -> Iterator[str]:
+def render_members(cls: type, receiver: str, level: int) -> Iterator[str]:
     """Yield a section for each member, as `receiver.name`."""
     for member in find_members(cls):
-        if member.name in omit:
-            continue
         yield f"{'#' * level} `{receiver}.{member.name}`"
         usage = f"{receiver}.{member.name}{member.signature}"
         if member.signature:
@@ -52,12 +52,10 @@ def render_definition(value: Any, level: int) -> Iterator[str]:
     """Yield a section on how to call a function or a class, with a list of the class's attributes."""
     name = value.__name__
     yield f"{'#' * level} `{name}`"
-    is_class = inspect.isclass(value)
-    if inspect.isfunction(function := value.__init__ if is_class else value):
-        signature = _describe_method(name, function if is_class else staticmethod(function)).signature
-        yield format_code(name + signature.removesuffix(" -> None"), "python")
+    with suppress(ValueError):  # an exception that takes any arguments
+        yield format_code(name + _format_signature(name, value).removesuffix(" -> None"), "python")
     yield format_docstring(value.__doc__)
-    if is_class:
+    if inspect.isclass(value):
         yield format_list(
             f"`{item.name}`: {format_prose(item.docstring)}" for item in _find_attributes(value)
         )
@@ -75,27 +73,19 @@ def _find_functions(cls: type) -> Iterator[Member]:
 
 def _describe_method(name: str, method: Any) -> Member:
     function = inspect.unwrap(method)
-    signature = inspect.signature(function, annotation_format=Format.STRING)
     is_context_manager = inspect.isgeneratorfunction(function) and function is not method
-    parameters = list(signature.parameters.values())[0 if isinstance(method, staticmethod) else 1 :]
-    texts = list(_format_parameters(parameters))
-    result = "" if is_context_manager else f" -> {signature.return_annotation}"
-    text = f"({', '.join(texts)}){result}"
-    if len(name + text) > MAX_SIGNATURE_WIDTH:
-        text = "(\n" + "".join(f"    {parameter},\n" for parameter in texts) + f"){result}"
-    return Member(name, text, function.__doc__ or "", is_context_manager)
+    text = _format_signature(name, function if isinstance(method, staticmethod) else partial(function, None))
+    return Member(
+        name,
+        text.rpartition(" -> ")[0] if is_context_manager else text,
+        function.__doc__ or "",
+        is_context_manager,
+    )
 
 
-def _format_parameters(parameters: list[inspect.Parameter]) -> Iterator[str]:
-    """Yield parameters as the source has them. `str(signature)` would put the annotations in quotes."""
-    has_star = False
-    for parameter in parameters:
-        if parameter.kind is parameter.KEYWORD_ONLY and not has_star:
-            yield "*"
-        has_star = parameter.kind in (parameter.VAR_POSITIONAL, parameter.KEYWORD_ONLY)
-        name = parameter.replace(annotation=parameter.empty, default=parameter.empty)
-        default = "" if parameter.default is parameter.empty else f" = {parameter.default!r}"
-        yield f"{name}: {parameter.annotation}{default}"
+def _format_signature(name: str, function: Any) -> str:
+    signature = inspect.signature(function, annotation_format=Format.STRING)
+    return signature.format(max_width=MAX_SIGNATURE_WIDTH - len(name), quote_annotation_strings=False)
 
 
 def _find_attributes(cls: type) -> Iterator[Member]:

@@ -21,7 +21,7 @@ def render() -> Iterator[str]:
     )
     yield "## The region object"
     yield format_docstring(region_view.RegionView.__doc__)
-    yield from render_members(region_view.RegionView, "region", 3, omit=("from_home", "warm_up"))
+    yield from render_members(region_view.RegionView, "region", 3)
     for module, names in IMPORTS.items():
         yield f"## From `{module.__name__}`"
         for name in names:

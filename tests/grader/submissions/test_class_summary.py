@@ -91,8 +91,8 @@ def test_report_has_the_predictions_that_most_got_wrong(graded_class: GradedClas
     submit_predictions(graded_class, "di", predict("00.1", "?"), predict("00.2", "z"), predict("07.1", "a"))
     for paths in (["class"], ["class"], []):  # graded, reused, and only stored
         assert graded_class.grade("--lesson", "00", paths=paths).exit_code == 0
-        ((title, wrong, common, right),) = read_rows(graded_class, "Predictions that most learners got wrong")
-        assert (title[:4], wrong, common, right[:2]) == ("00.1", "2 of 3", "2×: a", "b:")
+        ((title, chosen, right),) = read_rows(graded_class, "Predictions that most learners got wrong")
+        assert (title[:4], chosen, right[:2]) == ("00.1", "2× a, 1× b, 0× c", "b:")
 
 
 def test_many_absent_learners_are_named_only_in_the_report(graded_class: GradedClass) -> None:

@@ -62,9 +62,9 @@ def test_everybody_on_the_roster_is_judged_in_each_lesson_by_itself(graded: Grad
         "Cy": "lesson 01: no submission",
         "Di": "lesson 00: no submission; lesson 01: no submission",
     }
-    assert "1 of 4 ready." in output
+    assert "1 of 4 on the roster are ready." in output
     report = graded.read_report("grades.md")
-    assert report.startswith("# Grades\n\n## Who is ready: Duty &#60;b&#62; &#91;1&#93;(x)\n\n1 of 4 ready.")
+    assert report.startswith("# Grades\n\n## Who is ready: Duty &#60;b&#62; &#91;1&#93;(x)\n\n1 of 4 on the")
     assert "| Bo | no | lesson 01: 2 of 3 points |" in report
 
 
@@ -128,7 +128,7 @@ def test_either_alternative_will_do(graded: GradedClass) -> None:
     write_path(graded, 'lessons = ["00"]\nalternatives = { 00 = "01" }\npass_rule = { percent = 80 }')
     graded.submit("Ann/b.ipynb", 5, "01")
     graded.submit("=Bo/a.ipynb", 1)
-    assert "those who handed nothing in are left out" in graded.grade().output
+    assert "1 of 2 who handed something in are ready." in graded.grade().output
     assert read_missing(graded) == {
         "Ann": "",
         "'=Bo": "lesson 00: 1 of 6 points, or lesson 01: no submission",

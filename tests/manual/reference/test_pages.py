@@ -143,4 +143,4 @@ def test_every_documented_name_has_a_docstring(name: str) -> None:
 
 
 def test_region_page_has_every_method_for_checks() -> None:
-    assert find_missing_names("region.md", "region", RegionView) == ["from_home", "warm_up"]
+    assert find_missing_names("region.md", "region", RegionView) == []
