@@ -21,8 +21,9 @@ from aurora_lab.common.home import Home
 from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.workshop.progress import read_class_status
 from support import ROOT, marks
-from support.course.jupyterhub import Hub, HubUser, sign_in, start_hub
-from support.course.jupyterlab import TIMEOUT_SECONDS, run_in_kernel, run_in_terminal
+from support.course.jupyterhub import Hub, HubUser, run_hub, sign_in, start_hub, workshop_folder
+from support.course.jupyterlab import TIMEOUT_SECONDS, learner_environment, run_in_kernel, run_in_terminal
+from support.course.own_course import write_own_course
 from support.fakes.lab_api import RunCli
 from support.fakes.package_mirror import serve_mirror
 from support.waiting import eventually
@@ -300,3 +301,29 @@ def test_compose_dockerfile_and_helm_values_are_consistent(run_cli: RunCli) -> N
     ((command, option),) = started
     assert values["cmd"] == ["aurora-lab", command]
     assert option in run_cli(command, "--help").stdout
+
+
+OWN_COURSE_CELL = """
+import os
+from aurora_lab import lab
+from aurora_lab.course.places import find_builtin_course, find_places
+print("lessons", *sorted(name[:2] for name in os.listdir() if name.endswith(".ipynb")))
+print("solutions", [*find_places().solutions.glob("*"), *find_builtin_course().solutions.glob("*")])
+for exercise in ("05.1", "90.1"):
+    lab.hint(exercise)
+print("hints were found")
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(bool(MISSING), reason=f"not installed: {', '.join(MISSING)}")
+@pytest.mark.root
+def test_learner_gets_a_trainers_course_without_anybodys_solutions() -> None:
+    with workshop_folder() as folder, workshop_folder() as course:
+        write_own_course(course)
+        settings = {"WORKSHOP_FOLDER": str(folder), "AURORA_LAB_COURSE": str(course)}
+        with run_hub(folder, env=learner_environment(folder) | settings) as hub:
+            ana = sign_in(hub.url, "ana", (folder / "password").read_text())
+            ana.start_server()
+            output = run_in_kernel(ana, OWN_COURSE_CELL)
+    assert {"lessons 00 01 03 05 08 90", "solutions []", "hints were found"} <= set(output.splitlines())
