@@ -104,7 +104,7 @@ def write_handout(paths: CoursePaths, target: Path, *, for_hub: bool = False) ->
     names = (*INCLUDED_PATHS, *(HUB_PATHS if for_hub else ()))
     _copy(builtin.root, target, names, ignored)
     (target / ".env").write_text(COMPOSE_SETTINGS, encoding="utf-8")
-    _rewrite([target / "README.md"], partial(INSTRUCTOR_COMMAND_PATTERN.sub, ""))
+    _rewrite(target.glob("README.md"), partial(INSTRUCTOR_COMMAND_PATTERN.sub, ""))
     copy = CoursePaths(target)
     if paths != builtin:
         _adapt_builtin_files(paths, copy)

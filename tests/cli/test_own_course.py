@@ -39,9 +39,9 @@ def list_dead_links(folder: Path) -> list[tuple[str, str]]:
     pages = {
         page: page.read_text(encoding="utf-8")
         for page in folder.rglob("*.md")
-        if "aurora_lab" not in page.parts
+        if not {"aurora_lab", "solutions"}.intersection(page.parts)
     }
-    for page in folder.rglob("*.ipynb"):
+    for page in {*folder.rglob("*.ipynb")} - {*folder.glob("solutions/*")}:  # Only teachers see those.
         cells = json.loads(page.read_bytes())["cells"]
         pages[page] = "\n".join("".join(cell["source"]) for cell in cells if cell["cell_type"] == "markdown")
     return [
