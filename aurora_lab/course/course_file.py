@@ -40,6 +40,8 @@ class Course:
         _require_known("talk_minutes", self.talk_minutes, lessons)
         for path in self.paths.values():
             key = f"paths.{path.id}"
+            if path.pass_rule and path.pass_rule.on_call and "99" in own:
+                raise ValueError("in the grades, 99 is the night on call. Give your lesson 99 another number")
             _require_known(f"{key}.lessons", path.lessons, lessons)
             _require_known(f"{key}.alternatives", path.alternatives, path.lessons)
             _require_known(f"{key}.alternatives", path.alternatives.values(), lessons - {*path.lessons})

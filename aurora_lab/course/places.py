@@ -24,9 +24,6 @@ COURSE_ENV_VAR = "AURORA_LAB_COURSE"
 
 COURSE_FILE = "course.toml"
 
-RESERVED_NUMBERS = {"99": "the night on call"}
-"""See `shift/record.py`."""
-
 WORKSPACE_ENV_VAR = "AURORA_LAB_WORKSPACE"
 """Names the learner's folder of notebooks."""
 
@@ -82,7 +79,7 @@ class CoursePaths:
             path.stem
             for path in (*list_lesson_files(self.lessons), *list_lesson_files(self.solutions, ".py"))
         }
-        numbers = {stem[:2]: stem for stem in sorted(files)} | RESERVED_NUMBERS
+        numbers = {stem[:2]: stem for stem in sorted(files)}
         if clashes := files.difference(numbers.values()):
             stem = min(clashes)
             raise CourseError(

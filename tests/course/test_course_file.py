@@ -99,7 +99,7 @@ def test_mistake_gets_one_error_with_the_file_and_the_setting(tmp_path, old, new
             "builtin_lessons has 05, which is also the number of one of your own lessons",
         ),
         ("solutions/90_second.py", "90_our_cluster has the same number as 90_second"),
-        ("solutions/99_mine.py", "99_mine has the same number as the night on call"),
+        ("solutions/99_mine.py", "in the grades, 99 is the night on call"),
     ],
 )
 def test_number_that_clashes_is_refused(tmp_path, file, message):
