@@ -1,4 +1,4 @@
-"""Measures the time and disk space of loads, snapshots, restores, clones and deletion during a restore."""
+"""Measures the time and disk space of loads, restores, clones and deletion during a restore."""
 
 import shutil
 import subprocess
@@ -79,9 +79,8 @@ def _measure_snapshot_restore_clone(
         (description,) = rds.describe_db_cluster_snapshots(**snapshot)["DBClusterSnapshots"]
         return bool(description["Status"] == "available")
 
-    def take_snapshot() -> None:
-        rds.create_db_cluster_snapshot(**snapshot, DBClusterIdentifier=cluster.name)
-        wait_or_raise(has_snapshot, "the snapshot is available", TIMEOUT_SECONDS, _POLL_SECONDS)
+    rds.create_db_cluster_snapshot(**snapshot, DBClusterIdentifier=cluster.name)
+    wait_or_raise(has_snapshot, "the snapshot is available", TIMEOUT_SECONDS, _POLL_SECONDS)
 
     restore = partial(rds.restore_db_cluster_from_snapshot, SnapshotIdentifier="bench", Engine=cluster.engine)
     clone = partial(
@@ -112,33 +111,25 @@ def _measure_snapshot_restore_clone(
         sleep(restore_seconds / 4)
         return time_call(new.delete)
 
-    snapshot_seconds = time_call(take_snapshot)
     samples = alternate(
         partial(time_plain_copy, cluster), partial(time_creation, restore), partial(time_creation, clone)
     )
     copy_seconds, restore_seconds, clone_seconds = map(median, samples)
     timing = partial(ResultRow, unit="s", floor=copy_seconds, floor_is="a plain copy of its files, flushed")
     volume = f"a volume of {size_mib:.0f} MiB"
-    yield timing(f"snapshot of {volume}", snapshot_seconds)
-    yield ResultRow("the same, disk", _unshared_mib(bench.home.bucket / "snapshots"), "MiB")
     yield timing(f"restore of {volume} from a snapshot", restore_seconds, at_most=2)
     yield timing(f"clone of {volume}", clone_seconds, at_most=2)
 
-    free_bytes = shutil.disk_usage(data).free
-    create_new(clone)
-    disk = partial(
-        ResultRow, f"disk usage of a clone of {volume}", unit="MiB", floor=size_mib, floor_is="the volume"
-    )
     if supports_reflinks(data):
         # Only the file system knows which blocks are shared, so measure the drop in free space. That figure also
         # includes whatever other programs write in the meantime.
-        yield disk((free_bytes - shutil.disk_usage(data).free) / MEBIBYTE, at_most=0.1)
-    else:
-        yield disk(_unshared_mib(cluster_folder(new)))
-    yield ResultRow(
-        "the same, as its volume reports it", new.status()["volume"]["bytes_used"] / MEBIBYTE, "MiB"
-    )
-    new.delete()
+        free_bytes = shutil.disk_usage(data).free
+        create_new(clone)
+        used = (free_bytes - shutil.disk_usage(data).free) / MEBIBYTE
+        yield ResultRow(
+            f"disk usage of a clone of {volume}", used, "MiB", size_mib, "the volume", at_most=0.1
+        )
+        new.delete()
 
     early, late = map(median, alternate(time_early_deletion, time_deletion))
     yield ResultRow(
@@ -168,12 +159,6 @@ def _copy_if_exists(source: str, target: str) -> None:
     """Copy a file, unless a running server has removed it since it was listed."""
     with suppress(FileNotFoundError):
         shutil.copyfile(source, target)
-
-
-def _unshared_mib(folder: Path) -> float:
-    """Return the disk usage of the files that have no other hard link."""
-    stats = [path.stat() for path in folder.rglob("*") if path.is_file()]
-    return sum(stat.st_blocks * 512 for stat in stats if stat.st_nlink == 1) / MEBIBYTE
 
 
 def _disk_mib(folder: Path) -> float:

@@ -17,7 +17,6 @@ from aurora_lab.harness.bench.region import (
     wait_until_connectable,
 )
 from aurora_lab.harness.bench.report import MEBIBYTE, ResultRow
-from aurora_lab.testing.temporary_region import temporary_home
 
 PAUSE_SECONDS = 3.0
 """The time that a region would have between a learner's commands. It prepares the next cluster meanwhile."""
@@ -30,11 +29,8 @@ CREATION_ROUNDS = 7
 
 
 def measure_startup(bench: BenchRegion) -> Iterator[ResultRow]:
-    with temporary_home("bench", in_memory=True) as home:
-        first_start = time_call(BenchRegion(home).start, None)
     restart, bare = map(median, alternate(bench.time_restart, baselines.time_http_server_start))
     baseline = "a bare Python HTTP server"
-    yield ResultRow("region ready, first start (creates its template)", first_start, "s", bare, baseline)
     yield ResultRow("region ready, started again", restart, "s", bare, baseline, at_most=8)
 
 

@@ -91,13 +91,12 @@ def measure_router(bench: BenchRegion) -> Iterator[ResultRow]:
         run_pgbench(direct, "-S -c 8 -T 1")
         with run_minimal_relay(server_port(cluster)) as port:
             for clients, logins in (
-                (1, (routed, direct, make_conninfo(direct, port=port))),
+                (1, (routed, make_conninfo(direct, port=port))),
                 (8, (routed, direct)),
             ):
                 measures = (partial(measure_tps, login, f"-S -c {clients} -T 1") for login in logins)
                 for way, samples in enumerate(alternate(*measures, rounds=SLICES_PER_RESTART)):
                     rates[clients, way] += samples
-    routed_1, direct_1, relayed_1, routed_8, direct_8 = rates.values()
+    routed_1, relayed_1, routed_8, direct_8 = rates.values()
     yield compare_rates("`pgbench -S -c 1` through the router", routed_1, relayed_1, "a minimal relay", 0.9)
-    yield compare_rates("the same, against no relay", routed_1, direct_1, "direct")
     yield compare_rates("`pgbench -S -c 8` through the router", routed_8, direct_8, "direct", 0.7)

@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from pathlib import Path
-from statistics import median
 
 import psycopg
 
@@ -44,12 +43,9 @@ def measure_proxies(bench: BenchRegion) -> Iterator[ResultRow]:
 
 
 def _measure_throughput(cluster: ProgramCluster, endpoint: str) -> Iterator[ResultRow]:
-    direct = pgbench.direct_conninfo(cluster)
-    pgbench.run_pgbench(direct, pgbench.INIT_OPTIONS)
+    pgbench.run_pgbench(pgbench.direct_conninfo(cluster), pgbench.INIT_OPTIONS)
     through_proxy = partial(pgbench.measure_tps, pgbench.routed_conninfo(cluster, endpoint), SLICE_OPTIONS)
     label = f"`pgbench -S -c {CLIENTS}` over {POOL_SIZE} connections of an RDS Proxy"
-    rates = [pgbench.measure_tps(direct, SLICE_OPTIONS)]
-    yield compare_rates(label, [through_proxy()], rates, "one connection per client")
     if program := shutil.which("pgbouncer") or shutil.which("pgbouncer", path="/usr/sbin"):  # Debian's folder
         with _run_pgbouncer(program, cluster) as conninfo:
             proxied, pooled = alternate(through_proxy, partial(pgbench.measure_tps, conninfo, SLICE_OPTIONS))
@@ -58,17 +54,15 @@ def _measure_throughput(cluster: ProgramCluster, endpoint: str) -> Iterator[Resu
 
 def _measure_failovers(cluster: ProgramCluster, endpoint: str) -> Iterator[ResultRow]:
     """Measure planned failovers, with many idle clients and one that writes."""
-    fail_over = partial(measure_failover_downtime, cluster, "planned")
     connect = partial(cluster.connect, endpoint)
     with ExitStack() as stack:
         idle_clients = [stack.enter_context(connect()) for _ in range(CLIENTS)]
-        samples = alternate(partial(fail_over, connect), partial(fail_over, cluster.connect), rounds=2)
+        for _ in range(4):
+            measure_failover_downtime(cluster, "planned", connect)
         connected = 0
         for connection in idle_clients:
             with suppress(psycopg.Error):
                 connected += connection.execute(INSERT_SQL).rowcount
-    proxied, direct = map(median, samples)
-    yield ResultRow("write downtime of a proxy's client, planned failover", proxied, "s", direct, "no proxy")
     label = "a proxy's idle clients that can write after four failovers"
     yield ResultRow(label, connected, "clients", CLIENTS, "before them", at_least=1)
 

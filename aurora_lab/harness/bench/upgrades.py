@@ -1,4 +1,4 @@
-"""Measures the write downtime of a major upgrade: in place, blue/green, and with a manual `pg_upgrade`.
+"""Measures the write downtime of a major upgrade: blue/green, and with a manual `pg_upgrade`.
 
 With `--large`, it also measures the total time to upgrade a database with many tables.
 """
@@ -37,13 +37,10 @@ _TRUST_HBA_CONF = "local all all trust\nhost all all samenet trust\n"
 
 def measure_upgrades(bench: BenchRegion) -> Iterator[ResultRow]:
     cluster = _create_loaded_cluster(bench)
-    row = partial(ResultRow, unit="s", floor=_time_manual_upgrade(cluster), floor_is=BASELINE_LABEL)
-    in_place = measure_downtime(
-        cluster.connect, partial(_request_upgrade, cluster), partial(_is_upgraded, cluster)
-    )
+    by_hand = _time_manual_upgrade(cluster)
     cluster.delete()
-    yield row("write downtime of a major upgrade, in place", in_place)
-    yield row("write downtime of a major upgrade, blue/green", _measure_blue_green_downtime(bench), at_most=1)
+    label = "write downtime of a major upgrade, blue/green"
+    yield ResultRow(label, _measure_blue_green_downtime(bench), "s", by_hand, BASELINE_LABEL, at_most=1)
     if bench.large:
         yield _measure_many_tables(bench.create_cluster(1))
 

@@ -1,10 +1,9 @@
-"""Measures the storage nodes' memory, and the rate of quorum commits with and without faults.
+"""Measures the storage nodes' memory, and the rate of quorum commits.
 
 Unlike most benchmarks, these run on disk, because flushes in memory would cost nothing.
 """
 
 import tempfile
-import threading
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, nullcontext
 from functools import partial
@@ -14,7 +13,6 @@ from statistics import median
 import psutil
 
 from aurora_lab.common.ports import find_free_port
-from aurora_lab.common.threads import background_loop
 from aurora_lab.common.timeouts import wait_or_raise
 from aurora_lab.emulator.controlplane.state.identity import load_identity
 from aurora_lab.emulator.controlplane.store import Store
@@ -25,15 +23,8 @@ from aurora_lab.harness.bench.baselines import COUNT_STREAMING_SQL, ManualCluste
 from aurora_lab.harness.bench.measuring import alternate
 from aurora_lab.harness.bench.region import BenchRegion
 from aurora_lab.harness.bench.report import MEBIBYTE, ResultRow, compare_rates, ratio_noise
-from aurora_lab.testing.cluster import ProgramCluster
 
 SLICES = 6
-FAILED_AZ_NODES = ("b1", "b2")
-"""The storage nodes of one AZ."""
-SLOW_NODE = "c1"
-RUNNING_SECONDS = 0.05
-PAUSED_SECONDS = 0.2
-"""The slow node is paused for four fifths of the time."""
 LOCAL_FLUSH_SETTINGS = "fsync = on\nsynchronous_standby_names = ''\n"
 """The writer flushes its WAL locally and waits for no quorum. The storage nodes still receive the WAL."""
 QUORUM_SETTINGS = f"fsync = off\nsynchronous_standby_names = '{QUORUM_COMMIT_STANDBYS}'\n"
@@ -73,9 +64,6 @@ def measure_volume(bench: BenchRegion) -> Iterator[ResultRow]:
             )
             label = f"commits to 4 of 6 WAL copies on {_filesystem_type()}, `pgbench -N -c {clients}`"
             yield from compare_commits(label, rates, min_ratio)
-            for name, fault in (("one AZ down", _az_down), ("a storage node slow", _slow_node)):
-                rate = lab.measure_commits(clients, partial(fault, cluster))
-                yield compare_rates(f"the same, {name}", [rate], rates[0], "no fault")
 
 
 def compare_commits(label: str, rates: list[list[float]], min_ratio: float) -> Iterator[ResultRow]:
@@ -129,24 +117,3 @@ def _filesystem_type() -> str:
     folder = Path(tempfile.gettempdir()).resolve()
     mounts = [item for item in psutil.disk_partitions(all=True) if folder.is_relative_to(item.mountpoint)]
     return max(mounts, key=lambda item: len(item.mountpoint)).fstype if mounts else "unknown"
-
-
-@contextmanager
-def _az_down(cluster: ProgramCluster) -> Iterator[None]:
-    for node in FAILED_AZ_NODES:
-        cluster.inject_fault("storage-node", node, "kill")
-    yield
-    for node in FAILED_AZ_NODES:
-        cluster.inject_fault("storage-node", node, "undo")
-
-
-@contextmanager
-def _slow_node(cluster: ProgramCluster) -> Iterator[None]:
-    def pause_repeatedly(done: threading.Event) -> None:
-        while not done.wait(RUNNING_SECONDS):
-            cluster.inject_fault("storage-node", SLOW_NODE, "pause")
-            done.wait(PAUSED_SECONDS)
-            cluster.inject_fault("storage-node", SLOW_NODE, "undo")
-
-    with background_loop(pause_repeatedly, "slow storage node"):
-        yield
