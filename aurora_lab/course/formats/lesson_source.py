@@ -30,8 +30,8 @@ from aurora_lab.course.formats import light_schema  # noqa: F401 - must precede 
 
 # isort: split
 
-import jupytext  # type: ignore[import-untyped]
 import yaml
+lazy import jupytext  # type: ignore[import-untyped]
 
 from aurora_lab.course.places import CourseError
 

@@ -14,9 +14,9 @@ from pathlib import Path
 
 from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.common.home import Home
-from aurora_lab.course.shift.incidents import CAUSES, INCIDENTS_BY_NAME
-from aurora_lab.course.shift.shop import PROGRAMS
 from aurora_lab.emulator.client.client import RegionError
+lazy from aurora_lab.course.shift.incidents import CAUSES, INCIDENTS_BY_NAME
+lazy from aurora_lab.course.shift.shop import PROGRAMS
 
 # Used where a lesson's number and title are expected, as in gradebooks.
 SHIFT_LESSON_NUMBER = "99"

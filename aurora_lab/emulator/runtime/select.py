@@ -27,9 +27,9 @@ def select_runtime(name: str, home_folder: Path) -> tuple[Runtime, str]:
     if name not in RUNTIME_NAMES:
         raise RuntimeUnavailableError(f"There is no runtime {name!r}: use auto, embedded or containers.")
     if name == "embedded":
-        return _create_embedded_runtime(), "embedded: chosen with --runtime"
+        return _create_embedded_runtime(), "embedded: requested when the region started"
     if name == "containers":
-        return _create_container_runtime(home_folder), "containers: chosen with --runtime"
+        return _create_container_runtime(home_folder), "containers: requested when the region started"
     is_kept = read_chosen_runtime(Home(home_folder)) == "containers"
     reason = _containers_unavailable_reason() if is_kept else "this home hasn't asked for containers"
     if reason is None:
