@@ -46,6 +46,8 @@ def hidden_folders() -> list[Path]:
     course = PACKAGE / "_course"
     private = [course / "checks", course / "solutions", PACKAGE.parent, Path.home()]
     private += {find_places().root} - {course}
+    # `python -m` in a clone imports the clone, although its environment may have the solutions installed.
+    private.append(Path(sysconfig.get_path("purelib"), "aurora_lab/_course/solutions"))
     needed = _with_links(_needed_paths())
     folders = {folder.resolve() for folder in private if folder.is_dir()}.difference(needed)
     return sorted(folder for folder in folders if _is_shown(folder, needed, folders))
