@@ -267,7 +267,7 @@ def build_lesson_files(
             solved_target: strip_outputs(notebooks.dumps(solved)),
         }
         return [
-            f"{path.name} doesn't match {source.path.name}. Run `aurora-lab build {number}`."
+            f"{path.parent.name}/{path.name} doesn't match {source.path.name}. Run `aurora-lab build {number}`."
             for path, text in expected.items()
             if not path.exists() or _read_for_comparison(path, executed=path == solved_target) != text
         ]

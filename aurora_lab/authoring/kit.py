@@ -111,7 +111,7 @@ def write_kit(
         if workshop and not slot:
             reason = "doesn't fit, so it is homework" if number in workshop.lessons else "isn't on the agenda"
             warn(f"Lesson {number} {reason}. The kit still has its slides and notes.")
-        steps = read_steps(source, lesson) if slot else []
+        steps = [*read_steps(source, lesson)] if slot else []
         untimed = [step.exercise.id for step in steps if not step.minutes]
         if 0 < len(untimed) < len(steps):  # without any table, the agenda takes the lesson's own minutes
             warn(f"The agenda has no time for {', '.join(untimed)}. Complete the lesson's table of minutes.")

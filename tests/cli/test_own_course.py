@@ -9,6 +9,7 @@ import pytest
 from bs4 import BeautifulSoup
 from markdown_it import MarkdownIt
 
+from aurora_lab.authoring import build
 from aurora_lab.cli.learning.open import prepare_workspace
 from aurora_lab.common.home import Home
 from aurora_lab.course.exercises import load_lesson
@@ -33,6 +34,13 @@ def course(tmp_path, monkeypatch) -> CoursePaths:
     monkeypatch.setenv("AURORA_LAB_WORKSPACE", str(tmp_path / "work"))
     monkeypatch.chdir(paths.solutions)
     return paths
+
+
+@pytest.fixture
+def built(course, monkeypatch) -> None:
+    """Build lesson 90 without running it."""
+    monkeypatch.setattr(build, "reuse_outputs", lambda *_: True)
+    assert build.build_lesson_files(course, "90", check=False, keep_outputs=True) == []
 
 
 def list_dead_links(folder: Path) -> list[tuple[str, str]]:
@@ -162,6 +170,7 @@ def test_hub_shows_learners_both_courses_but_no_solutions(course, monkeypatch):
 
 @pytest.mark.extended
 @pytest.mark.parametrize("options", [[], ["--hub"]], ids=["for learners", "for a hub"])
+@pytest.mark.usefixtures("built")
 def test_handout_is_a_project_with_only_this_course(course, run_cli, tmp_path, options):
     (course.checks / "common.py").write_text((course.checks / "common.py").read_text() + "\nACME = 1\n")
     assert run_cli("handout", str(tmp_path / "out"), *options).exit_code == 0
@@ -179,6 +188,7 @@ def test_handout_is_a_project_with_only_this_course(course, run_cli, tmp_path, o
 
 
 @pytest.mark.extended
+@pytest.mark.usefixtures("built")
 def test_personal_handouts_use_our_words_for_a_taken_lesson(run_cli, tmp_path):
     (roster := tmp_path / "roster.csv").write_text("Student,ID\nAnn Smith,4711\n")
     assert (
@@ -190,6 +200,7 @@ def test_personal_handouts_use_our_words_for_a_taken_lesson(run_cli, tmp_path):
 
 
 @pytest.mark.extended
+@pytest.mark.usefixtures("built")
 def test_folder_without_a_course_file_gets_a_kit_and_a_handout(course, run_cli, tmp_path, monkeypatch):
     course.course_file.unlink()
     monkeypatch.setenv(COURSE_ENV_VAR, str(course.root))
@@ -198,3 +209,20 @@ def test_folder_without_a_course_file_gets_a_kit_and_a_handout(course, run_cli, 
     assert (tmp_path / "kit" / "90_slides.html").is_file()
     assert [entry.number for entry in read_catalog(tmp_path / "handout" / "lessons")] == ["90"]
     assert list_dead_links(tmp_path / "handout") == []
+
+
+@pytest.mark.extended
+@pytest.mark.usefixtures("built")
+def test_handout_refuses_a_lesson_that_was_changed_since_its_build(course, run_cli, tmp_path):
+    with course.source_path("90").open("a", encoding="utf-8") as source:
+        source.write("\n# %% [markdown]\n# One more thing.\n")
+    assert "Run `aurora-lab build 90`" in run_cli("handout", str(tmp_path / "out")).stderr
+    assert not (tmp_path / "out").exists()
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("typo", ['tags=["instructors"]', 'tags=["Instructor"]', 'tag=["instructor"]'])
+def test_misspelled_mark_of_an_instructors_note_is_refused(course, run_cli, typo):
+    with course.source_path("90").open("a", encoding="utf-8") as source:
+        source.write(f"\n# %% [markdown] {typo}\n# The answer is b.\n")
+    assert "is unknown. Did you mean" in run_cli("build", "--check").stderr

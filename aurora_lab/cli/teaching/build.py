@@ -7,7 +7,7 @@ from pathlib import Path
 import click
 
 from aurora_lab.cli.errors import CommandError
-from aurora_lab.course.places import COURSE_FILE, CourseError, CoursePaths, find_places
+from aurora_lab.course.places import COURSE_FILE, CourseError, CoursePaths, find_builtin_course, find_places
 lazy from aurora_lab.authoring import animation as readme_animation
 lazy from aurora_lab.authoring.build import build_lesson_files
 lazy from aurora_lab.authoring.generated_blocks import update_generated_blocks
@@ -30,7 +30,11 @@ def new_command(folder: Path) -> None:
     """
     for course in (folder, *folder.parents):
         if (course / COURSE_FILE).is_file():
-            write_lesson(CoursePaths(course), "new_lesson" if folder == course else folder.name)
+            if folder == course:
+                raise CommandError(
+                    f"{folder} is a course already. To add a lesson, run there: aurora-lab new NAME"
+                )
+            write_lesson(CoursePaths(course), folder.name)
             break
     else:
         write_course(folder)
@@ -164,11 +168,16 @@ def handout_command(folder: Path, roster_file: Path | None, seed: str, like: Pat
     if like and not roster_file:
         raise CommandError("--like needs the class roster, too: --roster FILE.")
     folder = folder.expanduser()
+    paths = find_places()
+    if paths != find_builtin_course():  # our tests do this for our own lessons
+        for number in paths.own_lesson_numbers():
+            if outdated := build_lesson_files(paths, number, check=True):
+                raise CommandError(outdated[0])
     try:
         if roster_file is not None:
             roster = read_roster(roster_file)
             upload_paths = read_upload_paths(like, roster) if like else {}
-            course_folders = write_personal_handouts(find_places(), folder, roster, seed)
+            course_folders = write_personal_handouts(paths, folder, roster, seed)
             click.echo(f"{folder} has a course for each of {len(course_folders)} learners.")
             if like:
                 write_upload_zip(
@@ -181,7 +190,7 @@ def handout_command(folder: Path, roster_file: Path | None, seed: str, like: Pat
                     f"platform that exported {like.name}. {describe_upload(upload_paths)}".strip()
                 )
             return
-        write_handout(find_places(), folder, for_hub=hub)
+        write_handout(paths, folder, for_hub=hub)
     except (CourseError, RosterError) as error:
         raise CommandError(str(error)) from error
     click.echo(

@@ -30,6 +30,8 @@ from aurora_lab.course.formats import light_schema  # noqa: F401 - must precede 
 
 # isort: split
 
+from difflib import get_close_matches
+
 import yaml
 lazy import jupytext  # type: ignore[import-untyped]
 
@@ -49,6 +51,7 @@ INSTRUCTOR = "instructor"
 EXPLANATION = "explanation"
 LEAD_IN = "lead-in"
 RESULT = "result"
+CELL_KEYWORDS = ("tags", "explains", "picture", INSTRUCTOR, REAL_AWS, RESULT)
 _CELL_MARKER = re.compile(r"\s*#\s*%%+(?:\s|$)")
 _TARGET = r"[A-Za-z_][\w.]*(?:\[[^]]*\])?"
 _DEFINITION = re.compile(rf"def (\w+)|((?:{_TARGET}(?:, | = ))*{_TARGET}) = ")
@@ -157,7 +160,12 @@ def _parse_cells(
         markers = {name: str(cell.metadata[name]) for name in ROLE_BY_MARKER if name in cell.metadata}
         if len(markers) > 1:
             problems.append(f"{location}: a cell can have only one of the markers {', '.join(markers)}.")
-        tags = tuple(cell.metadata.get("tags", ()))
+        tags = cell.metadata.get("tags", ())
+        tags = (tags,) if isinstance(tags, str) else tuple(tags)
+        # With a typo, learners would get the instructor's notes. Other tools' tags are allowed.
+        for word in map(str, (*cell.metadata, *tags)):
+            if (meant := get_close_matches(word.lower(), CELL_KEYWORDS, 1, 0.8)) and [word] != meant:
+                problems.append(f"{location}: {word!r} is unknown. Did you mean {meant[0]!r}?")
         marker, exercise = next(iter(markers.items()), ("", ""))
         explains = str(cell.metadata.get("explains", ""))
         role = ROLE_BY_MARKER.get(marker) or next(

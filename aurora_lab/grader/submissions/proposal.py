@@ -5,6 +5,8 @@ from collections.abc import Hashable, Sequence, Set
 from dataclasses import dataclass
 
 from aurora_lab.common.wording import pluralize
+from aurora_lab.course.places import find_places
+from aurora_lab.course.shift.record import SHIFT_LESSON_NUMBER
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.submissions.adjustments import ADJUSTMENTS_FILE
 from aurora_lab.grader.submissions.assignments import AssignmentError, AssignmentOptions, Assignments
@@ -113,6 +115,10 @@ def _validate_lessons(
     if len({file.learner for file in files}) == 1:  # one learner may hand in the wrong file, but not all
         expected |= {assignment.lesson for assignment in assignments}
     expected |= {joint for lesson in expected for joint in assignments.get(lesson).lessons}
+    if lessons & expected:  # In the middle of a path, nobody may have reached its later lessons.
+        for path in find_places().course.paths.values():
+            if path.pass_rule:
+                expected |= {*(path.lessons or lessons), SHIFT_LESSON_NUMBER}
     if absent := lessons - expected:
         raise AssignmentError(f"No notebook is of lesson {min(absent)}. {advice}")
     with_lesson = {file.learner for file in files if file.lesson in lessons}

@@ -28,12 +28,15 @@ def report_readiness(
     graded = {
         (item.learner.key, item.attempt.lesson): item for item in grades if item.attempt_count or item.changes
     }
+    graded_lessons = {item.attempt.lesson for item in grades}
     handed_in = {(learners.learner_for(item).key, item.expected_lesson) for item in learners.submissions}
 
     def describe_shortfall(key: LearnerKey, lesson: str, rule: PassRule) -> str:
         is_shift = lesson == SHIFT_LESSON_NUMBER
         name = "on call" if is_shift else f"lesson {lesson}"
         if not (grade := graded.get((key, lesson))):
+            if lesson not in graded_lessons:  # `--lesson` may have left its notebooks out
+                return f"{name}: no grade"
             return f"{name}: {'not graded' if handed_in & {(key, lesson), (key, '')} else 'no submission'}"
         if grade.points >= (rule.on_call if is_shift else rule.percent * grade.attempt.of / 100):
             return ""

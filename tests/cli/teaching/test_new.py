@@ -66,7 +66,6 @@ def test_folders_name_stays_text_in_the_title(run_cli, tmp_path):
         ("backups", "91_backups.py", "Backups"),
         ("our_VPC", "91_our_VPC.py", "Our VPC"),
         ("no", "91_no.py", "No"),
-        (".", "91_new_lesson.py", "New lesson"),
     ],
 )
 def test_inside_a_course_it_adds_a_lesson_and_changes_nothing_else(run_cli, course, name, file, title):
@@ -126,3 +125,9 @@ def test_in_a_clone_the_repository_is_its_origin_without_a_token(
     assert scaffold.find_repository() == tmp_path.as_uri()
     run_command(["git", "remote", "add", "origin", remote], cwd=tmp_path, check=True, timeout=60)
     assert scaffold.find_repository() == expected
+
+
+def test_repeating_the_first_command_adds_no_lesson(run_cli, course):
+    before = read_files(course.root)
+    assert "is a course already" in run_cli("new", str(course.root)).stderr
+    assert read_files(course.root) == before

@@ -143,7 +143,7 @@ def test_path_without_a_list_needs_every_lesson_and_an_unreadable_file_is_not_gr
     (graded.folder / "class" / "Bo").mkdir()
     (graded.folder / "class" / "Bo" / "a.ipynb").write_text("{")
     graded.grade_with_roster(ROSTER, "--lesson", "00")
-    rest = "lesson 01: no submission; lesson 02: no submission"
+    rest = "lesson 01: no grade; lesson 02: no grade"
     missing = read_missing(graded)
     assert (missing["Ann"], missing["Bo"]) == (rest, f"lesson 00: not graded; {rest}")
 
@@ -163,3 +163,11 @@ def test_grades_without_predictions_count_and_the_table_goes_with_its_rule(grade
     graded.grade()
     assert not file.with_name("grades-ready.csv").exists()
     assert "ready" not in graded.read_report("grades.md")
+
+
+@pytest.mark.parametrize("lessons", ["00,01", "00"])
+def test_class_in_the_middle_of_its_path_gets_the_table(graded: GradedClass, lessons: str) -> None:
+    for name in ("Ann", "Bo"):
+        graded.submit(f"{name}/a.ipynb", 6)
+    graded.grade_with_roster(ROSTER, "--lesson", lessons)
+    assert read_missing(graded)["Ann"] == "lesson 01: no grade"

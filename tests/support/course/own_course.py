@@ -1,6 +1,7 @@
 """A trainer's course: some built-in lessons, and lesson 90, which is lesson 01 under another number."""
 
 import re
+import shutil
 from pathlib import Path
 
 from aurora_lab.course.places import CoursePaths, find_builtin_course
@@ -33,4 +34,5 @@ def write_own_course(folder: Path, text: str = COURSE, title: str = "Our standar
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(content, encoding="utf-8")
     (folder / "course.toml").write_text(text, encoding="utf-8")
+    shutil.copytree(builtin.solutions / "pictures", folder / "solutions/pictures", dirs_exist_ok=True)
     return CoursePaths(folder)
