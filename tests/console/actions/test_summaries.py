@@ -296,12 +296,14 @@ LIVE_STEPS = [
     step(
         "switch-over?global=shop-global",
         "becomes the primary",
-        {key: {"GlobalClusterMembers": ANY} for key in GLOBAL},
+        {key: {"GlobalClusterMembers": ANY} for key in GLOBAL}
+        | {key: {"DBClusterMembers": ANY} for key in (SHOP, "eu-west-1 DBClusters/shop-eu-west-1")},
     ),
     step(
         "remove-from-global?cluster=shop",
         "independent cluster",
-        {key: {"GlobalClusterMembers": ANY} for key in GLOBAL} | {SHOP: {"GlobalClusterIdentifier": None}},
+        {key: {"GlobalClusterMembers": ANY} for key in GLOBAL}
+        | {SHOP: {"GlobalClusterIdentifier": None, "DBClusterMembers": ANY}},
     ),
 ]
 

@@ -4,11 +4,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from aurora_lab.course.scenarios import drill_runner, replays
+from aurora_lab.course.scenarios import replays
 from aurora_lab.course.scenarios.drill import build_drill_magic
 from aurora_lab.testing.cluster import Login
 from support.fakes.scenarios import REGION
-from support.fakes.script import patch_everywhere
 
 
 @pytest.fixture
@@ -21,7 +20,7 @@ def drills(fakes):
         drills.append((program, cluster.name, cluster.home.region, cluster.login, incidents, list(seeds)))
         return SimpleNamespace(passed_by_seed={1: True, 2: True, 3: False}, steps=["Cut."]) if seeds else None
 
-    patch_everywhere(fakes, drill_runner, run_cell_drill=run_cell_drill)
+    fakes.patch("aurora_lab.course.scenarios.drill.run_cell_drill", run_cell_drill)
     fakes.patch(replays, "_latest_replay", [])
     return drills
 

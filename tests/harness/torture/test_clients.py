@@ -5,6 +5,7 @@ from contextlib import closing, contextmanager, nullcontext
 from itertools import islice
 
 import pytest
+from psycopg import sql
 
 from aurora_lab.harness.torture.clients import Workload
 from aurora_lab.harness.torture.history import VisibleRows
@@ -48,6 +49,7 @@ class Database:
         yield
 
     def execute(self, statement, _values=()):
+        statement = statement if isinstance(statement, str) else sql.as_string(statement)
         verb = statement.split()[0]
         if "LAG" in statement:
             with closing(sqlite3.connect(":memory:")) as table:
