@@ -25,6 +25,7 @@ def graded_class(tmp_path, monkeypatch):
         shutil.copytree(
             find_places().root / folder, tmp_path / "course" / folder, ignore=ignore_other_lessons
         )
+    (tmp_path / "course/lessons/course.toml").unlink()  # it names the other lessons
     monkeypatch.setenv(COURSE_ENV_VAR, str(tmp_path / "course"))
     grade_store._course_digest.cache_clear()
     graded = GradedClass(tmp_path)

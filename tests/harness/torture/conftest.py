@@ -7,6 +7,7 @@ from contextlib import ExitStack
 import psutil
 import pytest
 
+from aurora_lab.cli.contributing import torture
 from aurora_lab.common import timeouts
 from aurora_lab.harness.torture import history, nemesis, run
 from aurora_lab.testing import cluster, write_probe
@@ -61,7 +62,7 @@ def create_target(scripted):
 
 @pytest.fixture
 def simulated_clock(monkeypatch):
-    clock = FakeClock(monkeypatch, run, history, nemesis, exact=True)
+    clock = FakeClock(monkeypatch, torture, run, history, nemesis, exact=True)
     with clock.travel():
         yield clock
 
