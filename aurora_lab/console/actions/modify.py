@@ -94,9 +94,7 @@ def modify(form: Form, aws: Aws, target: Target) -> Submit:
     form.summary = []
     form.section()
     only_pending = bool(database.pending) and not changes
-    is_immediate = form.add(
-        Radio("apply_immediately", "When to apply modifications", SCHEDULES, only_pending)
-    )
+    is_immediate = form.add(Radio("apply_immediately", "When to apply modifications", SCHEDULES, False))
     message = _summarize(form, database, is_immediate=is_immediate)
 
     def submit() -> Outcome:

@@ -54,6 +54,12 @@ def test_pending_change_is_applied_at_once_without_another_change(
     fake_lab.create_cluster("shop")
     console_client.act("modify?instance=shop-1", {"DB instance class": "db.r7g.xlarge"})
     summary = console_client.get("actions/modify?instance=shop-1").press("Continue")
+    assert summary.rows("#summary")[0][-1].startswith("In the next maintenance window")
+    summary = (
+        console_client.get("actions/modify?instance=shop-1")
+        .fill({"Apply immediately": True})
+        .press("Continue")
+    )
     assert summary.rows("#summary") == [
         ["DB instance class (pending)", "db.r6g.large", "db.r7g.xlarge", "At once. The instance restarts."]
     ]
