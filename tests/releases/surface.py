@@ -177,7 +177,12 @@ def describe_files() -> dict[str, Any]:
         "home": {name: str(getattr(home(Path("/HOME")), name).relative_to("/HOME")) for name in names},
         "home_format": store.SCHEMA_VERSION,
         "progress": importlib.import_module("aurora_lab.course.records.progress").PROGRESS,
-        "grades.json": literal_dict_keys("aurora_lab.grader.report", "Submission.as_dict"),
+        "grades.json": sorted(
+            {
+                *literal_dict_keys("aurora_lab.grader.report", "Submission.as_dict"),
+                *importlib.import_module("aurora_lab.grader.report").OPTIONAL_FIELDS,
+            }
+        ),
         "grades.json exercises": result_fields(),
         "status --json": literal_dict_keys("aurora_lab.emulator.controlplane.lab_api.api", "LabApi.status"),
         "bill --config": bill_keys(),

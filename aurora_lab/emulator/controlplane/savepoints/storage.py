@@ -91,7 +91,7 @@ class LessonStorage:
             stored = json.loads((self.folder / f"{identifier}.json").read_bytes())
             summary = {key: Digest(*digest) for key, digest in stored["summary"].items()}
             end = stored["end"] and Mark(**stored["end"])
-            resources = [Resource(*item) for item in stored["resources"]]
+            resources = [Resource(*item) for item in stored.get("resources", ())]
             parsed = {
                 "summary": summary,
                 "start": Mark(**stored["start"]),
@@ -111,7 +111,7 @@ class LessonStorage:
         with suppress(OSError, ValueError, TypeError, KeyError):
             stored = json.loads(self._copy_path(identifier).read_bytes())
             return Copy(
-                [Resource(*item) for item in stored["resources"]],
+                [Resource(*item) for item in stored.get("resources", ())],
                 stored["authors"],
                 [Resource(*item) for item in stored["needed"]],
                 stored["serving"],

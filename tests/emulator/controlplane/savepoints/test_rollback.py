@@ -11,6 +11,7 @@ import pytest
 from aurora_lab.common.changes import Change, Preview, Verb
 from aurora_lab.emulator.controlplane.dsql.controller import DsqlComponent
 from aurora_lab.emulator.controlplane.lab_api.lookups import LabError
+from aurora_lab.emulator.controlplane.migration.state_file import SCRIPT
 from aurora_lab.emulator.controlplane.proxies.controller import ProxyController
 from aurora_lab.emulator.controlplane.savepoints import lesson, rollback, storage
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
@@ -227,6 +228,8 @@ def test_server_log_survives_up_to_the_savepoint_and_a_promotion_is_named(lab, r
 def test_savepoint_of_release_7dd55e15_still_undoes_a_creation(lab, rows):
     for name, author in lab.first.store.view("Author").items():
         lab.first.store.put("Author", name, {"creator": author["creator"], "changes": author["changes"]})
+    with lab.first.store.transaction():
+        lab.first.store.run_script(SCRIPT)
     path = lab.storage.open(LESSON).folder / f"{lab.runs[0]}.json"
     stored = json.loads(path.read_text())
     path.write_text(json.dumps({key: stored[key] for key in ("at", "summary", "start", "end", "statistics")}))
