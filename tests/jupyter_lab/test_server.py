@@ -50,6 +50,9 @@ def lab() -> Iterator[JupyterLab]:
     lessons = folder / "course" / "lessons"
     lessons.mkdir(parents=True)
     (folder / "course" / "checks").mkdir()
+    (folder / "course" / "course.toml").write_text(
+        'title = "One"\n[paths.day]\ntitle = "A day"\noutcome = "use psql"\nlessons = ["05"]\n'
+    )
     cell = {"cell_type": "markdown", "id": "title", "metadata": {}, "source": "# Hands on"}
     notebook = {"cells": [cell], "metadata": {}, "nbformat": 4, "nbformat_minor": 5}
     (lessons / "05_hands_on_psql.ipynb").write_text(json.dumps(notebook))
@@ -69,7 +72,7 @@ def test_printed_url_opens_home_page(lab: JupyterLab) -> None:
     assert urlsplit(lab.url).path == "/lab/tree/Home.md"
     assert "JupyterLab" in lab.call_api("lab/tree/05_hands_on_psql.ipynb")
     names = {item["name"] for item in lab.call_api("api/contents")["content"]}
-    assert names == {"05_hands_on_psql.ipynb", "Home.md"}
+    assert names == {"05_hands_on_psql.ipynb", "Home.md", "README.md", "Glossary.md", "pictures"}
 
 
 def test_choosing_path_needs_token_and_known_id(lab: JupyterLab) -> None:
