@@ -18,7 +18,7 @@ PARAMS_WITH_DOCUMENTED_LIMITS = frozenset({"Filters", "MaxRecords", "MaxResults"
 """The parameters whose limits AWS states only in their documentation."""
 
 
-class _CompactFileLoader:
+class CompactFileLoader:
     """Loads botocore's JSON files without most of their documentation, which would double their memory use."""
 
     def exists(self, name: str) -> bool:
@@ -50,7 +50,7 @@ def _create_loader() -> Any:
     loader: Any = botocore_loaders.Loader
     # Only botocore's own files: a learner's ~/.aws/models must not change the region's API.
     return loader(
-        [loader.BUILTIN_DATA_PATH], file_loader=_CompactFileLoader(), include_default_search_paths=False
+        [loader.BUILTIN_DATA_PATH], file_loader=CompactFileLoader(), include_default_search_paths=False
     )
 
 

@@ -26,6 +26,7 @@ from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind, created_by
 lazy from aurora_lab.emulator.controlplane.moto import patches
 lazy from aurora_lab.emulator.controlplane.moto.aws_managed_keys import patch_aws_managed_keys
+lazy from aurora_lab.emulator.controlplane.moto.lazy_tables import import_ec2, list_regions_without_models
 lazy from aurora_lab.emulator.controlplane.moto.managed_policies import patch_iam
 lazy from aurora_lab.emulator.controlplane.moto.persistence import (
     ec2,
@@ -188,12 +189,14 @@ class MotoMount:
     def _load_app(self, service: str) -> WSGIApplication:
         if service not in self._apps:
             require_tested_moto()
-            if service == "ec2":
-                # Creating the application would create us-east-1's backend, with random ids.
-                for region in (self._region, "us-east-1"):
-                    with patch_default_vpc_ids():
-                        self._get_backend("ec2", region)
-            app = create_backend_app(service)
+            with list_regions_without_models():
+                if service == "ec2":
+                    import_ec2()
+                    # Creating the application would create us-east-1's backend, with random ids.
+                    for region in (self._region, "us-east-1"):
+                        with patch_default_vpc_ids():
+                            self._get_backend("ec2", region)
+                app = create_backend_app(service)
             if service == "ec2":
                 patches.patch_vpc_endpoint_services()
                 patches.patch_vpcs(self._get_backend("ec2"))

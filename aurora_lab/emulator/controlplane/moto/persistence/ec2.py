@@ -6,7 +6,6 @@ from typing import Any, Final
 
 from moto.ec2.models import dhcp_options, network_acls, route_tables, subnets, vpcs
 
-from aurora_lab.emulator.controlplane.api.errors import not_implemented_error
 from aurora_lab.emulator.controlplane.moto.persistence.ec2_gateways import (
     GATEWAY_TYPES,
     INTERFACE_TYPE,
@@ -118,15 +117,8 @@ def open_persister(region: RegionState, backend: Any, _app: Any) -> Persister:
     for interface in backend.enis.values():  # A subnet would hand out these addresses again.
         if interface.instance:
             interface.subnet._subnet_ips[interface.private_ip_address] = interface.instance
-    # Every other action that makes an image or a snapshot goes through one of these.
-    backend.create_snapshot = backend.copy_snapshot = _refuse_snapshot
     persister.flush()
     return persister
-
-
-def _refuse_snapshot(*_: Any, **__: Any) -> None:
-    """They can't be stored, because moto keeps them among thousands of its own, whose ids are random."""
-    raise not_implemented_error("Creating an AMI or an EBS snapshot")
 
 
 def _inform_rds(region: RegionState, backend: Any, changes: Changes) -> None:
