@@ -124,7 +124,7 @@ def read_subnet_group(aws: Aws, document: Document) -> Document:
 
 def blocked_reasons(aws: Aws, database: Database) -> list[str]:
     """Return the region's explanations of which inbound rule a database lacks. AWS has no API for this."""
-    reasons = client.read_blocked_instances(aws.connection.info, aws.region)
+    reasons = client.read_lab_api(aws.connection.info, "closed", region=aws.region)["instances"]
     instances = database.document.get("DBClusterMembers", [database.document])
     own_reasons = [reasons.get(item.get("DBInstanceIdentifier")) for item in instances]
     return list(dict.fromkeys(filter(None, own_reasons)))

@@ -102,7 +102,7 @@ def load_charts(aws: Aws, database: Database) -> list[Chart]:
         math.ceil(datetime.now(UTC).timestamp() / PERIOD_SECONDS) * PERIOD_SECONDS, UTC
     )
     colors = {instance.key: index for index, instance in enumerate(instances)}
-    clock_scale = client.read_clock_scale(aws.connection.info)
+    clock_scale = client.read_lab_api(aws.connection.info, "clock")["scale"]
     return [
         build_chart(
             metric,

@@ -2,8 +2,9 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
 
-from flask import Blueprint, render_template, url_for
+from flask import Blueprint, render_template, request, url_for
 
 from aurora_lab.console.actions.backups import SNAPSHOT_APIS
 from aurora_lab.console.actions.network import DEFAULT_GROUP
@@ -13,8 +14,9 @@ from aurora_lab.console.context import action_url, current_aws, matches_filter
 from aurora_lab.console.databases import ENGINE_NAMES
 from aurora_lab.console.pages.panels import Buttons, Copyable, Link, Panel, Status, events_panel
 from aurora_lab.console.steps import Document
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 
-EVENT_MINUTES = 24 * 60
 MAX_PARAMETERS = 100
 
 blueprint = Blueprint("lists", __name__)
@@ -197,8 +199,11 @@ def parameters(kind: str, name: str) -> str:
 
 @blueprint.get("/events")
 def events() -> str:
-    recent = current_aws().read_all("rds", "describe_events", Duration=EVENT_MINUTES)
-    matches = [event for event in recent if matches_filter(event["SourceIdentifier"], event["Message"])]
+    # DescribeEvents starts with the oldest, so it would take all its pages to get the newest.
+    start, text = iso_timestamp(datetime.now(UTC) - timedelta(days=1)), request.args.get("q", "").strip()
+    aws = current_aws()
+    last = client.read_lab_api(aws.connection.info, "last-events", region=aws.region, start=start, text=text)
+    matches = [event | {"Date": datetime.fromisoformat(event["at"])} for event in last]
     return _render("Events", events_panel("Last 24 hours", matches, with_source=True))
 
 

@@ -69,6 +69,6 @@ def events_panel(title: str, events: Sequence[Document], *, with_source: bool) -
         (event["Date"], *([event["SourceIdentifier"]] if with_source else []), event["Message"])
         for event in reversed(events[-MAX_EVENTS:])
     ]
-    note = f"These are the newest {MAX_EVENTS} of {len(events):,} events." if len(events) > MAX_EVENTS else ""
+    note = f"These are the newest {MAX_EVENTS} events." if len(events) > MAX_EVENTS else ""
     columns = ("Time", *(["Source"] if with_source else []), "Message")
     return Panel("events", title, columns, rows, empty="No events.", note=note)

@@ -15,6 +15,7 @@ from http.client import HTTPException
 from pathlib import Path
 from time import sleep
 from typing import IO, Any, Protocol
+lazy from urllib.parse import urlencode
 
 import psutil
 from filelock import FileLock, Timeout
@@ -262,18 +263,10 @@ def call_lab_api(home: Home, route: str, body: dict[str, Any] | None = None, sec
         ) from error
 
 
-def read_blocked_instances(info: RegionInfo, region: str) -> dict[str, str]:
-    """Return why security groups keep users' programs from each blocked instance of a Region. Raise RegionError."""
+def read_lab_api(info: RegionInfo, route: str, **query: object) -> Any:
+    """Send a GET to `/_lab/ROUTE`, and return the JSON. Raise RegionError."""
     try:
-        return dict(_send_request(info, f"closed?region={region}", None)["instances"])
-    except _NO_RESPONSE_ERRORS as error:
-        raise RegionError(NOT_RUNNING_MESSAGE) from error
-
-
-def read_clock_scale(info: RegionInfo) -> float:
-    """Return the lab seconds that pass in a real one. Raise RegionError."""
-    try:
-        return float(_send_request(info, "clock", None)["scale"])
+        return _send_request(info, f"{route}?{urlencode(query)}", None)
     except _NO_RESPONSE_ERRORS as error:
         raise RegionError(NOT_RUNNING_MESSAGE) from error
 

@@ -11,10 +11,12 @@ intact after a `kill -9`. That also holds after a power cut, because each transa
 import json
 import sqlite3
 import threading
+from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from pathlib import Path
+from types import NoneType
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from aurora_lab.common.type_aliases import Document as Document  # noqa: PLC0414 - re-exported
@@ -36,6 +38,27 @@ CREATE TABLE IF NOT EXISTS event (
     sequence INTEGER PRIMARY KEY AUTOINCREMENT, at TEXT NOT NULL, document TEXT NOT NULL
 );
 """
+EVENT_RETENTION_DAYS = 14
+"""As on AWS (API `DescribeEvents`)."""
+PRUNE_EVENTS_SQL = """
+DELETE FROM event WHERE sequence < (
+    SELECT sequence FROM event WHERE at >= strftime('%Y-%m-%dT%H:%M:%fZ', ?, ? || ' days') ORDER BY sequence LIMIT 1
+)
+"""
+SELECT_EVENTS_SQL = """
+SELECT sequence, at, document FROM event
+WHERE sequence > :after AND at BETWEEN coalesce(:start, at) AND coalesce(:end, at)
+    AND (:source_type IS NULL OR json_extract(document, '$.SourceType') = :source_type)
+    AND (:source IS NULL OR json_extract(document, '$.SourceIdentifier') = lower(:source))
+    AND (:categories IS NULL OR EXISTS (
+        SELECT 1 FROM json_each(document, '$.EventCategories') JOIN json_each(:categories) USING (value)
+    ))
+    AND (:text IS NULL OR instr(
+        lower(json_extract(document, '$.SourceIdentifier') || char(10) || json_extract(document, '$.Message')),
+        lower(:text)
+    ))
+"""
+"""`categories` is a JSON array, of which an event needs one. `text` is looked for in the source and the message."""
 
 
 class Kind[T](str):
@@ -285,33 +308,35 @@ class Store:
             hook(id, document)
 
     def add_event(self, at: str, document: Document) -> None:
-        """Append to the event log. `at` is an ISO 8601 time in UTC."""
+        """Append to the event log, and prune it. `at` is an ISO 8601 time in UTC."""
         with self._lock:
             self._db.execute("INSERT INTO event (at, document) VALUES (?, ?)", (at, json.dumps(document)))
+            self._db.execute(PRUNE_EVENTS_SQL, (at, -EVENT_RETENTION_DAYS))
 
-    def events(self, after: int = 0) -> list[Document]:
-        """Return the events after the sequence number `after`, in order. Each has its `sequence` and `at`."""
-        return self._select_events("WHERE sequence > ? ORDER BY sequence", after)
+    def events(self, after: int = 0, count: int = -1, **filters: str | None) -> list[Document]:
+        """Return up to `count` events after the sequence number `after`, in order. Each has its `sequence` and `at`.
+
+        `filters` are the parameters of `SELECT_EVENTS_SQL`.
+        """
+        return self._select_events("", after=after, count=count, **filters)
+
+    def last_events(self, count: int, **filters: str | None) -> list[Document]:
+        """Return the newest `count` events, oldest first, in the format of `events`."""
+        return self._select_events("DESC", after=0, count=count, **filters)[::-1]
+
+    def _select_events(self, order: str, **parameters: object) -> list[Document]:
+        with self._lock:
+            query = f"{SELECT_EVENTS_SQL} ORDER BY sequence {order} LIMIT :count"
+            rows = self._db.execute(query, defaultdict(NoneType, parameters)).fetchall()
+        return [{"sequence": number, "at": at, **json.loads(document)} for number, at, document in rows]
 
     def delete_events(self, since: str, sources: Collection[str]) -> None:
         """Delete the events of these source identifiers that are later than the ISO 8601 time `since`."""
         with self.transaction():
-            rows = self._db.execute("SELECT sequence, document FROM event WHERE at > ?", (since,)).fetchall()
             self._db.executemany(
-                "DELETE FROM event WHERE sequence = ?",
-                [(number,) for number, text in rows if json.loads(text)["SourceIdentifier"] in sources],
+                "DELETE FROM event WHERE at > ? AND json_extract(document, '$.SourceIdentifier') = ?",
+                [(since, source) for source in sources],
             )
-
-    def last_events(self, count: int) -> list[Document]:
-        """Return the newest `count` events, oldest first, in the format of `events`."""
-        return self._select_events("ORDER BY sequence DESC LIMIT ?", count)[::-1]
-
-    def _select_events(self, clauses: str, parameter: int) -> list[Document]:
-        with self._lock:
-            rows = self._db.execute(
-                f"SELECT sequence, at, document FROM event {clauses}", (parameter,)
-            ).fetchall()
-        return [{"sequence": number, "at": at, **json.loads(document)} for number, at, document in rows]
 
     def close(self) -> None:
         with self._lock:

@@ -65,7 +65,7 @@ def test_charts_fit_the_database_and_convert_units(
     account.add_instance("copy", ReadReplicaSourceDBInstanceIdentifier="pg")
     points = [{"Timestamp": END, "Average": 3e12}, {"Timestamp": END - timedelta(minutes=5), "Average": -1}]
     account.answers["get_metric_statistics"] = {"Datapoints": points}
-    patch_everywhere(monkeypatch, client, read_clock_scale=lambda _info: 1)
+    patch_everywhere(monkeypatch, client, read_lab_api=lambda *_: {"scale": 1})
     with time_machine.travel(END - timedelta(seconds=7), tick=False):
         charts = load_charts(canned_console.aws, find_database(canned_console.aws, kind, name))
     assert next(params for operation, params in account.calls if operation == "get_metric_statistics") == {

@@ -6,9 +6,11 @@ import pytest
 
 from aurora_lab.console.pages.lists import MAX_PARAMETERS
 from aurora_lab.console.pages.panels import MAX_EVENTS, events_panel
+from aurora_lab.emulator.client import client
 from support.console.account import EARLIEST, LATEST
 from support.console_client import ConsoleClient
 from support.fakes.region import FakeRegion
+from support.fakes.script import patch_everywhere
 
 DEFAULT_GROUP = "parameter-groups/cluster/default.aurora-postgresql17"
 
@@ -36,7 +38,7 @@ def test_newest_events_come_first_and_older_rows_keep_their_ids() -> None:
     assert (panel.rows[0][1], len(panel.rows), panel.note) == (
         MAX_EVENTS,
         MAX_EVENTS,
-        "These are the newest 200 of 201 events.",
+        "These are the newest 200 events.",
     )
     before, after = (events_panel("", events[:count], with_source=False).keyed_rows() for count in (2, 3))
     assert after[1:] == before
@@ -46,7 +48,7 @@ LISTS = ["snapshots", "automated-backups", "proxies", "subnet-groups", "paramete
 
 
 @pytest.fixture
-def console(canned_console):
+def console(canned_console, monkeypatch):
     account = canned_console.account
     shop, pg = account.add_cluster(), account.add_instance()
     account.add_snapshot("friday", shop)
@@ -67,11 +69,16 @@ def console(canned_console):
         "describe_db_proxies": [{"DBProxyName": "pool", "Status": "creating", "Endpoint": "pool.test"}],
         "describe_db_cluster_parameters": parameters,
         "describe_db_parameters": parameters,
-        "describe_events": [
-            {"SourceIdentifier": "shop", "Date": EARLIEST, "Message": "Created."},
-            {"SourceIdentifier": "pg", "Date": LATEST, "Message": "Stopped."},
-        ],
     }
+    events = [
+        {"SourceIdentifier": "shop", "at": EARLIEST.isoformat(), "Message": "Created."},
+        {"SourceIdentifier": "pg", "at": LATEST.isoformat(), "Message": "Stopped."},
+    ]
+
+    def read_events(*_, text, **__):
+        return [event for event in events if text in event["Message"].lower()]
+
+    patch_everywhere(monkeypatch, client, read_lab_api=read_events)
     return canned_console
 
 

@@ -122,7 +122,9 @@ def console(canned_console, monkeypatch):
     reasons = {
         "us-west-2": {"shop-1": "No rule for shop.", "shop-2": "No rule for shop.", "pg": "No rule for pg."}
     }
-    patch_everywhere(monkeypatch, client, read_blocked_instances=lambda _info, region: reasons[region])
+    patch_everywhere(
+        monkeypatch, client, read_lab_api=lambda _info, _route, region: {"instances": reasons[region]}
+    )
     return canned_console
 
 

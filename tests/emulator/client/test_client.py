@@ -107,8 +107,7 @@ def test_no_response_means_unresponsive_only_while_the_home_is_locked(home, regi
     region.responses.clear()
     for request in (
         lambda: client.fetch_live_state(home),
-        lambda: client.read_clock_scale(region.info),
-        lambda: client.read_blocked_instances(region.info, "eu-west-1"),
+        lambda: client.read_lab_api(region.info, "closed", region="eu-west-1"),
     ):
         with pytest.raises(RegionError, match="is not running"):
             request()
@@ -132,11 +131,13 @@ def test_only_a_fault_names_its_lesson_and_a_notebook_signs_with_its_fault_key(h
 
 def test_scale_and_blocked_instances_are_read(home, region):
     region.responses |= {
+        "clock?": {"scale": 10},
         "closed?region=a": {"instances": {"shop-1": "no rule"}},
         "closed?region=b": {"instances": {}},
     }
-    assert client.fetch_clock_scale(home) == client.read_clock_scale(region.info) == 10
-    assert [client.read_blocked_instances(region.info, name) for name in "ab"] == [{"shop-1": "no rule"}, {}]
+    assert client.fetch_clock_scale(home) == client.read_lab_api(region.info, "clock")["scale"] == 10
+    closed = [client.read_lab_api(region.info, "closed", region=name) for name in "ab"]
+    assert [item["instances"] for item in closed] == [{"shop-1": "no rule"}, {}]
 
 
 @pytest.mark.parametrize(

@@ -26,6 +26,8 @@ class ValidatingClient:
 
     def __call__(self, operation: str, **parameters: Any) -> Any:
         output = getattr(self.provider, xform_name(operation))(**parameters)
+        if operation == "DescribeEvents":  # which the paginator reads a page at a time
+            output = {"Events": [event for _, event in output["Events"](0, -1)]}
         shape = self.model.operation_model(operation).output_shape
         if shape is None:
             assert output in ({}, None)

@@ -58,15 +58,19 @@ class Paginator:
         return start, size
 
     def slice_output(self, output: dict[str, Any], start: int, size: int) -> dict[str, Any]:
-        """Return one page of an output. An output that already has a next marker is returned unchanged."""
+        """Return one page of an output. An output that already has a next marker is returned unchanged.
+
+        In place of a list without a limit, a provider returns a function of `start` and a count. That returns the
+        items with their positions, which may have gaps.
+        """
         items = _value_at(output, self.items_path)
-        if _value_at(output, self.next_marker_path) or not isinstance(items, list):
+        if _value_at(output, self.next_marker_path) or not (isinstance(items, list) or callable(items)):
             return output
-        if start == 0 and len(items) <= size:
-            return output
-        page = _with_value_at(output, self.items_path, items[start : start + size])
-        if start + size < len(items):
-            page = _with_value_at(page, self.next_marker_path, self._encode_marker(start + size))
+        end = start + size + 1
+        rows = items(start, size + 1) if callable(items) else list(enumerate(items[start:end], start))
+        page = _with_value_at(output, self.items_path, [item for _, item in rows[:size]])
+        if len(rows) > size:
+            page = _with_value_at(page, self.next_marker_path, self._encode_marker(rows[size][0]))
         return page
 
     def _encode_marker(self, start: int) -> str:

@@ -74,6 +74,8 @@ lazy from aurora_lab.emulator.controlplane.lab_api.live_view import LiveView
 log = logging.getLogger(__name__)
 
 MAX_BODY_BYTES = 1 << 20
+MAX_LAST_EVENTS = 201
+"""One more than the console shows, which tells it that there are older ones."""
 JSON_TYPES = (str, int, float, type(None), list, dict)
 
 
@@ -160,6 +162,9 @@ class LabApi:
                 },
                 "live": lambda: self._get_live_state(),  # noqa: PLW0108 - deferred until the map polls
                 "events": region.store.events,
+                "last-events": lambda: region.store.last_events(
+                    MAX_LAST_EVENTS, start=query.get("start"), text=query.get("text")
+                ),
                 "problems": lambda: {
                     "problems": all_failure_causes(region),
                     "besides_quorum": all_failure_causes(region, ignore_lost_quorum=True),

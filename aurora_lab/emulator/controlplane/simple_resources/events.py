@@ -1,9 +1,11 @@
 """DescribeEvents and DescribeEventCategories: the region's event log in the API's format."""
 
+import json
 from collections.abc import Sequence
 from datetime import datetime, timedelta
 
 from aurora_lab.emulator.controlplane.api.codec.scalars import to_utc_datetime
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.common import (
     Filters,
     invalid_parameter_combination,
@@ -12,12 +14,11 @@ from aurora_lab.emulator.controlplane.state.common import (
 )
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.events import EVENT_CATEGORIES
-from aurora_lab.emulator.controlplane.store import Document
+from aurora_lab.emulator.controlplane.store import EVENT_RETENTION_DAYS, Document, pick_fields
 
 DEFAULT_DURATION = timedelta(minutes=60)
 """The default of `DescribeEvents.Duration` in AWS's API."""
-EVENT_RETENTION = timedelta(days=14)
-"""Older events can't be requested (API `DescribeEvents`)."""
+EVENT_RETENTION = timedelta(days=EVENT_RETENTION_DAYS)
 RESPONSE_FIELDS = ("SourceIdentifier", "SourceType", "Message", "EventCategories", "SourceArn")
 
 
@@ -44,15 +45,23 @@ class EventActions(Actions):
                 "SourceType must be specified when SourceIdentifier is specified."
             )
         start, end = self._resolve_time_range(StartTime, EndTime, Duration)
-        events = [
-            {**{name: event[name] for name in RESPONSE_FIELDS}, "Date": event["at"]}
-            for event in self.region.store.events()
-            if start <= to_utc_datetime(event["at"]) <= end
-            and SourceType in (None, event["SourceType"])
-            and (SourceIdentifier is None or event["SourceIdentifier"] == SourceIdentifier.lower())
-            and (not EventCategories or set(EventCategories) & set(event["EventCategories"]))
-        ]
-        return {"Events": events}
+
+        def read_page(first: int, count: int) -> list[tuple[int, Document]]:
+            events = self.region.store.events(
+                first - 1,
+                count,
+                start=iso_timestamp(start),
+                end=iso_timestamp(end),
+                source_type=SourceType,
+                source=SourceIdentifier,
+                categories=json.dumps(EventCategories) if EventCategories else None,
+            )
+            return [
+                (item["sequence"], pick_fields(item, RESPONSE_FIELDS) | {"Date": item["at"]})
+                for item in events
+            ]
+
+        return {"Events": read_page}
 
     def describe_event_categories(
         self, *, SourceType: str | None = None, Filters: Filters | None = None

@@ -134,7 +134,7 @@ def test_proxy_with_empty_security_group_times_clients_out(
     with pytest.raises(psycopg.errors.ConnectionTimeout):
         region.connect(proxy, connect_timeout=2)
     on_map = unique_problems(client.region_status(region.home)["clusters"])
-    in_console = client.read_blocked_instances(region.info, region.info.region).values()
+    in_console = client.read_lab_api(region.info, "closed")["instances"].values()
     on_card = RegionView.from_home(region.home).security_group_problems()
     for explanations in (on_map, in_console, on_card):
         assert f"--group-id {group} --protocol tcp --port 5432" in " ".join(explanations)

@@ -170,3 +170,26 @@ def test_describe_event_categories_lists_all_and_filters_by_source_type(call_rds
     assert (
         expect_error(call_rds, "DescribeEventCategories", SourceType="planet")[0] == "InvalidParameterValue"
     )
+
+
+def test_events_older_than_14_days_are_pruned_by_the_next_one(history: FakeRegion) -> None:
+    assert [event["SourceIdentifier"] for event in history.store.events()] == ["c1", "i1", "c1"]
+
+
+def test_next_page_skips_nothing_when_earlier_events_have_left_the_range(served_region) -> None:
+    rds = served_region.boto_client("rds")
+    for number in range(30):
+        with time_machine.travel(ago(minutes=59 if number < 10 else 1), tick=False):
+            served_region.region.add_event("db-cluster", "c1", ["notification"], str(number))
+    with time_machine.travel(NOW):
+        marker = rds.describe_events(MaxRecords=20)["Marker"]
+    with time_machine.travel(ago(minutes=-5)):
+        page = rds.describe_events(Marker=marker)
+    assert ([int(item["Message"]) for item in page["Events"]], "Marker" in page) == ([*range(20, 30)], False)
+
+
+def test_last_events_are_found_by_plain_text_in_source_or_message(history: FakeRegion) -> None:
+    def find(text: str, count: int = 9) -> list[str]:
+        return [event["Message"] for event in history.store.last_events(count, text=text)]
+
+    assert (find("I1"), find("i1", 1), find("%")) == ([INSTANCE, FAILED_OVER], [FAILED_OVER], [])
