@@ -11,7 +11,7 @@ import sys
 import tempfile
 import webbrowser
 from bisect import bisect_left
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing
 from dataclasses import asdict, dataclass, field, replace
 from datetime import UTC, datetime
@@ -22,7 +22,7 @@ from pathlib import Path
 
 import click
 import psutil
-lazy from rich.table import Table
+lazy from rich.table import Column, Table
 lazy from rich.text import Text
 
 import aurora_lab
@@ -40,8 +40,6 @@ from aurora_lab.common.environment import (
 )
 from aurora_lab.common.home import Home
 from aurora_lab.common.python_path import find_conflicting_folders
-from aurora_lab.course.kernel.kernel_connection import find_psql_folder
-from aurora_lab.course.workspace import default_workspace
 from aurora_lab.emulator.client import client, launchers
 from aurora_lab.emulator.client.environment import is_lab_environment, program_folders
 from aurora_lab.emulator.client.moved_environment import find_former_python
@@ -49,6 +47,8 @@ from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ToolError
 from aurora_lab.emulator.runtime.binaries import BIN_VARIABLE, find_binaries, parse_version_output
 from aurora_lab.emulator.runtime.errors import IpcLimitError
 from aurora_lab.emulator.runtime.sysv_limits import require_room_for_server
+lazy from aurora_lab.course.kernel.kernel_connection import find_psql_folder
+lazy from aurora_lab.course.workspace import default_workspace
 lazy from aurora_lab.emulator.runtime.select import select_runtime
 
 MIN_AWS_CLI_V1 = (1, 46)
@@ -90,7 +90,7 @@ _note_finding = partial(Finding, Level.NOTE)
 _missing_finding = partial(Finding, Level.MISSING)
 
 
-def run_checks(home: Home, environ: Mapping[str, str]) -> list[Finding]:
+def run_checks(home: Home, environ: Mapping[str, str]) -> Iterator[Finding]:
     checks: dict[str, Callable[[], Finding]] = {
         "Python": check_python,
         "Packages": lambda: check_packages(environ),
@@ -110,7 +110,7 @@ def run_checks(home: Home, environ: Mapping[str, str]) -> list[Finding]:
         "Shell": lambda: check_environment(environ),
     }
     skipped = COURSE_CHECKS if small_install.is_small_install() else ()
-    return [replace(_run_check(check), name=name) for name, check in checks.items() if name not in skipped]
+    return (replace(_run_check(check), name=name) for name, check in checks.items() if name not in skipped)
 
 
 def check_python() -> Finding:
@@ -405,33 +405,28 @@ def doctor_command(as_json: bool) -> None:
 
     The exit code is 1 only if something that the lab requires is missing.
     """
-    home = context.get_home()
-    findings = [
-        replace(
-            finding, advice=with_user_invocation(finding.advice), found=with_user_invocation(finding.found)
+    findings = []
+    for found in run_checks(context.get_home(), os.environ):
+        findings.append(
+            replace(found, advice=with_user_invocation(found.advice), found=with_user_invocation(found.found))
         )
-        for finding in run_checks(home, os.environ)
-    ]
+        if not as_json:
+            _print_finding(findings[-1])
     missing = [finding.name for finding in findings if finding.level is Level.MISSING]
     if as_json:
         click.echo(json.dumps([asdict(finding) for finding in findings], indent=2))
     else:
-        _print_findings(findings)
         click.echo(
             f"\nThe lab cannot run yet: {', '.join(missing)}." if missing else "\nThe lab can run here."
         )
     sys.exit(1 if missing else 0)
 
 
-def _print_findings(findings: list[Finding]) -> None:
-    table = Table(box=None, padding=(0, 2), header_style="dim")
-    for heading in ("", "check", "what was found, and what to do"):
-        table.add_column(heading, overflow="fold")
-    for finding in findings:
-        text = Text(finding.found)
-        if finding.advice:
-            text.append(f"\n{finding.advice}", style="" if finding.level is Level.MISSING else "dim")
-        table.add_row(Text(finding.level, LEVEL_STYLES[finding.level]), finding.name, text)
-    console = context.make_console()
-    console.soft_wrap = False
-    console.print(table)
+def _print_finding(finding: Finding) -> None:
+    """Print one row at once, because the next check may take seconds."""
+    table = Table.grid(Column(width=9), Column(width=14), Column(overflow="fold"))
+    text = Text(finding.found)
+    if finding.advice:
+        text.append(f"\n{finding.advice}", style="" if finding.level is Level.MISSING else "dim")
+    table.add_row(Text(finding.level, LEVEL_STYLES[finding.level]), finding.name, text)
+    context.make_console().print(table, soft_wrap=False)

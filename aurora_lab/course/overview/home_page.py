@@ -42,8 +42,7 @@ from aurora_lab.course.records.progress import (
     list_skipped,
     next_exercise,
 )
-from aurora_lab.course.shift.incidents import REQUIRED_LESSONS
-from aurora_lab.course.shift.record import ShiftRecord, load_recent_shift
+from aurora_lab.course.shift.record import REQUIRED_LESSONS, ShiftRecord, load_recent_shift
 
 ReadRecord = Callable[[str], Mapping[str, Mapping[str, Any]]]
 """Returns a lesson's `LessonRecord.entries`."""

@@ -535,4 +535,3 @@ INCIDENTS = (
     ),
 )
 INCIDENTS_BY_NAME = {incident.name: incident for incident in INCIDENTS}
-REQUIRED_LESSONS = sorted({incident.lesson for incident in INCIDENTS})

@@ -3,8 +3,8 @@
 from dataclasses import dataclass
 from random import Random
 
-from aurora_lab.course.shift.incidents import INCIDENTS, INCIDENTS_BY_NAME, REQUIRED_LESSONS, Incident
-from aurora_lab.course.shift.record import ShiftRecord
+from aurora_lab.course.shift.incidents import INCIDENTS, INCIDENTS_BY_NAME, Incident
+from aurora_lab.course.shift.record import REQUIRED_LESSONS, ShiftRecord
 
 EDITION = 2
 """New incidents change a seed's plan. A handed-in notebook names its edition, so it is graded with its own plan."""

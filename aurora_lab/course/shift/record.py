@@ -21,6 +21,8 @@ lazy from aurora_lab.course.shift.shop import PROGRAMS
 # Used where a lesson's number and title are expected, as in gradebooks.
 SHIFT_LESSON_NUMBER = "99"
 SHIFT_TITLE = "A night on call"
+REQUIRED_LESSONS = ("08", "14", "15", "16", "17")
+"""The lessons that teach the incidents. They stand here, since `incidents.py` is slow to import."""
 
 NO_SHIFT_MESSAGE = "There's no shift to show: none has reached its first incident."
 

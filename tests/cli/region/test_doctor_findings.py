@@ -86,8 +86,7 @@ def test_table_has_the_advice_under_its_finding_and_names_all_that_is_missing(ru
             doctor, f"check_{name}", lambda: doctor.Finding(doctor.Level.MISSING, "[bad]", "Fix it.")
         )
     lines = [" ".join(line.split()) for line in run_cli("doctor").stdout.splitlines()]
-    assert lines[:4] == [
-        "check what was found, and what to do",
+    assert lines[:3] == [
         "missing Python [bad]",
         "Fix it.",
         "ok Packages fine",

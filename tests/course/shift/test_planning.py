@@ -13,6 +13,7 @@ from aurora_lab.course.shift.clients import SeparateConnectionQuery
 from aurora_lab.course.shift.incidents import CAUSES, INCIDENTS
 from aurora_lab.course.shift.planning import HARD_INCIDENTS_PER_SHIFT, plan_replay, plan_shift
 from aurora_lab.course.shift.record import (
+    REQUIRED_LESSONS,
     Diagnosis,
     Outcome,
     ShiftRecord,
@@ -194,3 +195,7 @@ def test_first_edition_keeps_the_plan_that_handed_in_notebooks_were_written_for(
         ("old password", "loyalty"),
         ("read only", "delivery"),
     ]
+
+
+def test_required_lessons_are_those_that_teach_the_incidents():
+    assert list(REQUIRED_LESSONS) == sorted({incident.lesson for incident in INCIDENTS})
