@@ -2,6 +2,7 @@
 
 import os
 import sys
+from pathlib import Path
 from typing import Any
 
 lazy import boto3  # type: ignore[import-untyped]
@@ -10,7 +11,7 @@ lazy from ipykernel import kernelapp
 lazy from IPython.core.application import SYSTEM_CONFIG_DIRS
 
 from aurora_lab.common.environment import ignore_system_folders
-from aurora_lab.grader import aws_server
+from aurora_lab.emulator.client import aws_server
 lazy from aurora_lab.course import region_view
 
 OUTPUT_STREAM_CLASS = "aurora_lab.grader.paced_output.BackpressureStream"
@@ -33,7 +34,8 @@ def main(arguments: list[str]) -> None:
     """Run the kernel until it exits."""
     connection_file, aws_socket = arguments
     if os.fork() == 0:
-        aws_server.main(aws_socket)
+        os.setsid()
+        aws_server.serve(aws_server.listen(Path(aws_socket)))
         os._exit(0)
     # Until now, -P kept the learner's files from shadowing our imports. Add the working directory to sys.path, so
     # that the learner's cells can import those files.

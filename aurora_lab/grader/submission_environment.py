@@ -24,7 +24,7 @@ from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.iac.terraform import ensure_terraform
 from aurora_lab.course.kernel.kernel_connection import find_psql_folder
 from aurora_lab.course.views.live_map import MAP_MODE_ENV_VAR
-from aurora_lab.emulator.client import launchers
+from aurora_lab.emulator.client import aws_server, launchers
 from aurora_lab.emulator.client.client import RegionError, endpoint_socket_addresses
 from aurora_lab.emulator.client.environment import activation_change
 from aurora_lab.emulator.endpoints.addresses import ALL_INTERFACES
@@ -32,7 +32,6 @@ from aurora_lab.emulator.runtime import ownership
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.binaries import CLIENT_BIN_VARIABLE
 from aurora_lab.emulator.runtime.mysql.binaries import default_version, ensure_mysql_binaries
-from aurora_lab.grader import aws_server
 from aurora_lab.grader.check_server import CheckServer
 from aurora_lab.grader.forked import INHERITED_VARIABLES
 from aurora_lab.grader.fresh_region import FreshRegion

@@ -20,9 +20,9 @@ import pytest
 
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
-from aurora_lab.emulator.client import launchers
+from aurora_lab.emulator.client import aws_server, launchers
 from aurora_lab.emulator.runtime.processes import is_alive
-from aurora_lab.grader import aws_server, bytecode
+from aurora_lab.grader import bytecode
 from aurora_lab.grader.forked import SharedResources, fork_program, sharing
 from aurora_lab.grader.fresh_region import fresh_region
 from aurora_lab.grader.kernel import GradingKernel
@@ -269,6 +269,7 @@ def test_signals_terminate_forked_aws_call_and_leave_no_process(run_cell: CellRu
     assert survivors == []
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="the client is installed only on Linux")
 def test_aws_client_without_server_falls_back_to_real_cli(tmp_path: Path) -> None:
     aws_server.install_client(tmp_path, tmp_path / "no-socket", REAL_AWS_CLI)
     result = run_command([tmp_path / "aws", "--version"], check=True, timeout=None)

@@ -15,11 +15,11 @@ from aurora_lab.course.checking.checker import grading_info_path
 from aurora_lab.course.exercises import Exercise, Lesson, Passed, Prediction
 from aurora_lab.course.views.live_map import MAP_MODE_ENV_VAR
 from aurora_lab.emulator.client import launchers
+from aurora_lab.emulator.client.aws_server import LAB_CONFIG
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.mysql.binaries import default_version
 from aurora_lab.grader import submission_environment as module
-from aurora_lab.grader.aws_server import LAB_CONFIG
 from aurora_lab.grader.fresh_region import FreshRegion
 from aurora_lab.grader.sandbox.base import ResourceLimits
 from aurora_lab.grader.submission_environment import SubmissionEnvironment

@@ -7,7 +7,7 @@ This module combines the two, and puts the lab's programs on the PATH.
 import json
 import os
 import sys
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, MutableMapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -131,6 +131,14 @@ def offline_change(environ: Mapping[str, str]) -> EnvironmentChange:
         values["AURORA_LAB_HOME"] = environ["AURORA_LAB_HOME"]
     dropped = [name for name in environ if is_variable_dropped(name, Audience.NOTEBOOK)]
     return _reversible_change(environ, values, dropped, [str(OFFLINE_PROGRAMS)], False)
+
+
+def insert_into_path(environ: MutableMapping[str, str], folder: str, before: str) -> None:
+    """Add one of the lab's folders to a connected process's PATH, so that disconnecting removes it, too."""
+    path, saved = _split(environ["PATH"]), _read_saved_environment(environ)
+    path.insert(path.index(before), folder)
+    saved["path"] = [*saved.get("path", []), folder]
+    environ.update({"PATH": os.pathsep.join(path), SAVED_VARIABLE: json.dumps(saved, sort_keys=True)})
 
 
 def is_lab_environment(environ: Mapping[str, str]) -> bool:

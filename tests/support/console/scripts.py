@@ -15,8 +15,8 @@ import boto3
 from botocore.client import BaseClient
 
 from aurora_lab.common.home import Home
+from aurora_lab.emulator.client import aws_server
 from aurora_lab.emulator.client.launchers import configure_shell_clients, lab_bin_folders
-from aurora_lab.grader import aws_server
 from aurora_lab.testing.temporary_region import require_region_info
 from support.api.delaying_relay import delay_changes
 from support.live.region import PASSWORD
@@ -63,13 +63,15 @@ class ScriptRunner:
 
 @contextmanager
 def start_script_runner() -> Iterator[ScriptRunner]:
-    """Yield a runner whose `aws` is the real CLI behind the grader's fork server, which saves its startup time."""
+    """Yield a runner whose `aws` is the real CLI behind the lab's fork server, which saves its startup time."""
     with TemporaryDirectory() as name:
         folder = Path(name)
         (folder / "bin").mkdir()
         aws_server.install_client(folder / "bin", folder / "aws", Path(sysconfig.get_path("scripts")) / "aws")
-        program = f"import sys; from {aws_server.__name__} import main; main(sys.argv[1])"
-        with subprocess.Popen([sys.executable, "-c", program, str(folder / "aws")]) as server:
+        with (
+            aws_server.listen(folder / "aws") as listener,
+            subprocess.Popen([sys.executable, "-m", aws_server.__name__], stdin=listener) as server,
+        ):
             try:
                 yield ScriptRunner(folder)
             finally:

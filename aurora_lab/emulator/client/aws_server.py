@@ -32,6 +32,7 @@ LAB_CONFIG = f"{PLUGINS_SECTION}\n{DEFAULT_PROFILE_SECTION}"
 BACKLOG = 64
 MAX_REQUEST_BYTES = 4 << 20
 READ_TIMEOUT_SECONDS = 5.0
+IDLE_SECONDS = 600.0
 MAX_SHEBANG_LENGTH = 200
 """Some systems truncate a longer shebang line."""
 LENGTH_PREFIX_BYTES = 12
@@ -137,35 +138,46 @@ def _pop_aws_modules() -> dict[str, ModuleType]:
 def install_client(folder: Path, socket_file: Path, aws: Path) -> None:
     """Write an `aws` script into `folder` that calls the server and falls back to the AWS CLI at `aws`."""
     shebang = f"#!{sys.executable} -IS"
-    if len(shebang) > MAX_SHEBANG_LENGTH or " " in sys.executable or not aws.exists():
+    # On macOS, system libraries may crash in a forked process.
+    if (
+        sys.platform != "linux"
+        or len(shebang) > MAX_SHEBANG_LENGTH
+        or " " in sys.executable
+        or not aws.exists()
+    ):
         return
-    source = resources.files("aurora_lab.grader").joinpath("aws_client.py").read_text(encoding="utf-8")
+    source = (
+        resources.files("aurora_lab.emulator.client").joinpath("aws_client.py").read_text(encoding="utf-8")
+    )
     program = folder / "aws"
     main_call = f"main({str(socket_file)!r}, {str(aws)!r})"
     program.write_text(f"{shebang}\n{source}\n\n{main_call}\n", encoding="utf-8")
     program.chmod(0o755)
 
 
-def main(path: str) -> None:
-    """Serve on the Unix socket `path`, in a new session, until the process is killed."""
-    if sys.platform != "linux":
-        return
-    os.setsid()
+def listen(path: Path) -> socket.socket:
+    """Return a socket for `serve`, on which calls can already wait. Raise OSError."""
+    path.unlink(missing_ok=True)
+    listener = socket.socket(socket.AF_UNIX)
+    listener.bind(str(path))
+    listener.listen(BACKLOG)
+    return listener
+
+
+def serve(listener: socket.socket) -> None:
+    """Fork a process for each call, forward the caller's signals to it, and send back its exit code.
+
+    Return once the parent has exited, or to free the memory if no call has come for a while.
+    """
     signal.signal(signal.SIGINT, signal.SIG_IGN)
-    with socket.socket(socket.AF_UNIX) as listener:
-        listener.bind(path)
-        listener.listen(BACKLOG)
-        _serve(listener)
-
-
-def _serve(listener: socket.socket) -> None:
-    """Fork a process for each call, forward the caller's signals to it, and send back its exit code."""
+    parent, used_at = os.getppid(), time.monotonic()
     connections: dict[socket.socket, int] = {}
     exit_pipes: dict[int, socket.socket] = {}
-    while True:
+    while connections or (os.getppid() == parent and time.monotonic() < used_at + IDLE_SECONDS):
         watched: list[socket.socket | int] = [listener, *connections, *exit_pipes]
-        ready, _, _ = select.select(watched, [], [])
+        ready, _, _ = select.select(watched, [], [], 1)
         for item in ready:
+            used_at = time.monotonic()
             if item is listener:
                 load_cli()
                 connection, _ = listener.accept()
@@ -304,3 +316,7 @@ def warm_up_session(session: Any) -> None:
     )
     client.meta.events.register_first("before-send", lambda **_: _StubResponse())
     client.describe_db_clusters()
+
+
+if __name__ == "__main__":
+    serve(socket.socket(fileno=0))

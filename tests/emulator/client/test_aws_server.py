@@ -1,4 +1,4 @@
-"""Tests the `aws` command of graded lessons and its server, with a small program in place of the AWS CLI."""
+"""Tests the `aws` command of lessons and its server, with a small program in place of the AWS CLI."""
 
 import json
 import os
@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.grader import aws_server
-from aurora_lab.grader.aws_server import CliRequest, install_client
+from aurora_lab.emulator.client import aws_server
+from aurora_lab.emulator.client.aws_server import CliRequest, install_client
 from support.commands import run_command
 from support.temp_folders import temporary_server_folder
 from support.waiting import eventually
@@ -69,14 +69,15 @@ def folder() -> Iterator[Path]:
         (folder / "awscli" / "__init__.py").touch()
         (folder / "awscli" / "clidriver.py").write_text(FAKE_DRIVER)
         (folder / "config").write_text(aws_server.LAB_CONFIG)
-        (folder / "user" / ".aws").mkdir(parents=True)
+        (folder / "user/.aws/models").mkdir(parents=True)
+        (folder / ".aws").mkdir()  # which most learners have
         (folder / "real").write_text('#!/bin/sh\necho "real $*"\n')
         (folder / "real").chmod(0o755)
         install_client(folder, folder / "socket", folder / "real")
         code = (
             f"import sys, tempfile; sys.path.insert(0, {str(folder)!r}); "
-            "tempfile.gettempdir(); from aurora_lab.grader import aws_server; "
-            f"aws_server.main({str(folder / 'socket')!r})"
+            "tempfile.gettempdir(); from aurora_lab.emulator.client import aws_server; "
+            f"aws_server.serve(aws_server.listen(aws_server.Path({str(folder / 'socket')!r})))"
         )
         with subprocess.Popen([sys.executable, "-IB", "-c", code], env={"SERVER_ONLY": "1"}) as server:
             try:
@@ -238,6 +239,7 @@ def test_empty_oversized_or_truncated_request_is_rejected(data, message):
     ],
     ids=["longest path", "too long", "space", "no AWS CLI"],
 )
+@needs_server
 def test_client_is_installed_only_where_it_can_run(tmp_path, monkeypatch, python, has_cli, is_installed):
     monkeypatch.setattr(sys, "executable", python)
     install_client(tmp_path, tmp_path / "socket", tmp_path if has_cli else tmp_path / "missing")

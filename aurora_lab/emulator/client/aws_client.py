@@ -1,4 +1,4 @@
-"""The `aws` command in a graded lesson. It forwards each call to `aws_server.py`, which has the AWS CLI loaded.
+"""The `aws` command in a lesson. It forwards each call to `aws_server.py`, which has the AWS CLI loaded.
 
 The installed script is this file, followed by a line that calls `main`. It imports only a few standard
 modules, because it has to start in a hundredth of a second.
@@ -38,8 +38,7 @@ def _has_startup_settings() -> bool:
     prefixes = ("PYTHON", "BOTO", "AWS_DATA_PATH", "AWS_NEW_")
     if any(name.startswith(prefixes) and name != "PYTHONDONTWRITEBYTECODE" for name in os.environ):
         return True
-    # This folder may hold a learner's aliases, service models and sessions.
-    return os.path.exists(os.path.expanduser("~/.aws"))
+    return any(os.path.exists(os.path.expanduser(f"~/.aws/{name}")) for name in ("cli/alias", "models"))
 
 
 def _has_further_descriptors() -> bool:
