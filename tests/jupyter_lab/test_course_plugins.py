@@ -65,10 +65,10 @@ def look_up_term_and_source(page: Page) -> None:
     expect(popover).to_contain_text("one or more data centers in a Region")
     page.keyboard.press("Escape")
     expect(popover).to_have_count(0)
-    lesson.get_by_role("button", name=re.compile(r"Source 1\.4\b")).first.press("Enter")
-    expect(popover).to_contain_text("[1.4]")
+    lesson.get_by_role("button", name=re.compile(r"Source 1\.2\b")).first.press("Enter")
+    expect(popover).to_contain_text("[1.2]")
     page.keyboard.press("Escape")
-    expect(lesson.locator(".jp-MarkdownOutput", has_text="[1.4]")).to_have_count(0)
+    expect(lesson.locator(".jp-MarkdownOutput", has_text="[1.2]")).to_have_count(0)
 
 
 def predict_and_skip_to_end(page: Page) -> None:
