@@ -11,7 +11,7 @@ import base64
 import re
 import signal
 import subprocess
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import suppress
 from dataclasses import replace
@@ -37,6 +37,7 @@ from aurora_lab.authoring.outputs import (
     scrub_paths,
     strip_outputs,
 )
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.common.wording import escape_markdown
 from aurora_lab.course.checkpoints.checkpoint import run_lesson_setup
 from aurora_lab.course.display.cards import Status, build_unchecked_card
@@ -76,7 +77,7 @@ CITATION_NOTE = (
 
 
 def execute_notebook(
-    notebook: Any, environment: Mapping[str, str], folder: Path, cell_seconds: float = 0.0
+    notebook: Any, environment: Environment, folder: Path, cell_seconds: float = 0.0
 ) -> None:
     """Run a notebook in a region's environment and store its outputs. Raise CourseError if a cell fails."""
     client = NotebookClient(

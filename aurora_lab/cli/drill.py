@@ -6,7 +6,7 @@ import random
 import shlex
 import shutil
 import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from pathlib import Path
 
@@ -19,6 +19,7 @@ from aurora_lab.cli.encoding import json_needs_ascii
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.options import home_option
 from aurora_lab.common.environment import isolated_environment
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.endpoints.outages import MAX_HOLD_SECONDS
 from aurora_lab.testing.cluster import (
@@ -410,7 +411,7 @@ def _repeat_command(seed: int) -> str:
 
 
 @contextmanager
-def _existing_cluster(name: str, environ: Mapping[str, str]) -> Iterator[ProgramCluster]:
+def _existing_cluster(name: str, environ: Environment) -> Iterator[ProgramCluster]:
     home = context.get_home()
     context.require_running_region(home)
     cluster = open_existing_cluster(home, name, environ)

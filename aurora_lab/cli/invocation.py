@@ -6,12 +6,12 @@ import shlex
 import shutil
 import sys
 import sysconfig
-from collections.abc import Mapping
 from pathlib import Path
 
 import click
 
 import aurora_lab
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.emulator.client.environment import SAVED_VARIABLE
 
 PROGRAM_NAME = "aurora-lab"
@@ -19,7 +19,7 @@ _COMMAND_PATTERN = re.compile(rf"(?<=`){PROGRAM_NAME}(?=[ `])|(?<![\w/-]){PROGRA
 """Matches `aurora-lab` used as a command: after a backquote, or before `env` as in `EVAL_COMMANDS`."""
 
 
-def detect_invocation(environ: Mapping[str, str], argv0: str) -> str:
+def detect_invocation(environ: Environment, argv0: str) -> str:
     """Return the command that runs `aurora-lab` in a shell with `environ`.
 
     This is `aurora-lab` if it is on the PATH, `uv run aurora-lab` in a checkout run by uv, and otherwise the

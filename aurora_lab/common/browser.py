@@ -1,11 +1,12 @@
 """Detects whether a browser can be opened, and what it can read."""
 
 import sys
-from collections.abc import Mapping
 from pathlib import Path
 
+from aurora_lab.common.type_aliases import Environment
 
-def can_open_browser(environ: Mapping[str, str]) -> bool:
+
+def can_open_browser(environ: Environment) -> bool:
     """Return whether a graphical browser is available. A text browser would take over the terminal."""
     if sys.platform == "darwin" or environ.get("BROWSER"):
         return True

@@ -29,12 +29,13 @@ A test fails if libpq or botocore reads a variable that isn't listed.
 
 import os
 import sys
-from collections.abc import Iterator, Mapping, MutableMapping
+from collections.abc import Iterator, MutableMapping
 from contextlib import contextmanager
 from enum import Enum, auto
 from pathlib import Path
 
 from aurora_lab.common.python_path import find_conflicting_folders
+from aurora_lab.common.type_aliases import Environment
 
 AWS_REDIRECT_VARIABLES = (
     "AWS_PROFILE",
@@ -206,7 +207,7 @@ def is_preference_variable(name: str) -> bool:
     return name in PREFERENCE_VARIABLES or name in PYTHON_OPTIONS or name.startswith(LOCALE_PREFIXES)
 
 
-def notebook_variables(environ: Mapping[str, str]) -> dict[str, str]:
+def notebook_variables(environ: Environment) -> dict[str, str]:
     """Return the variables that make a lesson's commands behave the same on every machine."""
     # zsh reads ~/.zshenv even for one command, and fish and tcsh have another syntax.
     shell = next(filter(os.path.exists, ("/bin/bash", "/usr/bin/bash")), "/bin/sh")
@@ -220,7 +221,7 @@ def notebook_variables(environ: Mapping[str, str]) -> dict[str, str]:
     }
 
 
-def jupyter_environment(environ: Mapping[str, str]) -> dict[str, str]:
+def jupyter_environment(environ: Environment) -> dict[str, str]:
     """Return the environment for a Jupyter server or kernel, with the settings that are fixed at startup."""
     variables = _without_options(environ, (*JUPYTER_PREFIXES, *LOCALE_PREFIXES))
     return {**variables, "LANG": UTF8_LOCALE}
@@ -235,7 +236,7 @@ def ignore_system_folders(*search_paths: list[str]) -> None:
         folders[:] = [folder for folder in folders if Path(folder).is_relative_to(sys.prefix)]
 
 
-def download_environment(environ: Mapping[str, str]) -> dict[str, str]:
+def download_environment(environ: Environment) -> dict[str, str]:
     """Return the environment for a download, without the settings that say what uv or pip may install, and where."""
     return {
         name: value
@@ -245,7 +246,7 @@ def download_environment(environ: Mapping[str, str]) -> dict[str, str]:
     }
 
 
-def internal_environment(environ: Mapping[str, str]) -> dict[str, str]:
+def internal_environment(environ: Environment) -> dict[str, str]:
     """Return the environment for an internal process, which passes its endpoint and credentials explicitly."""
     return {
         **_without_options(environ, CLIENT_PREFIXES),
@@ -265,7 +266,7 @@ def isolated_environment() -> Iterator[None]:
 
 
 @contextmanager
-def use_environment(environment: Mapping[str, str]) -> Iterator[None]:
+def use_environment(environment: Environment) -> Iterator[None]:
     """Replace this process's environment during the block."""
     saved = dict(os.environ)
     replace_environment(os.environ, environment)
@@ -275,14 +276,14 @@ def use_environment(environment: Mapping[str, str]) -> Iterator[None]:
         replace_environment(os.environ, saved)
 
 
-def replace_environment(environ: MutableMapping[str, str], environment: Mapping[str, str]) -> None:
+def replace_environment(environ: MutableMapping[str, str], environment: Environment) -> None:
     """Make `environ` equal to `environment` in place, so that other threads never see it empty."""
     for name in set(environ) - set(environment):
         del environ[name]
     environ.update(environment)
 
 
-def no_proxy_for_loopback(environ: Mapping[str, str]) -> dict[str, str]:
+def no_proxy_for_loopback(environ: Environment) -> dict[str, str]:
     """Return the variables that exempt loopback from the machine's proxy, which can't reach the region."""
     if not any(environ.get(name) for name in PROXY_VARIABLES):
         return {}
@@ -295,7 +296,7 @@ def no_proxy_for_loopback(environ: Mapping[str, str]) -> dict[str, str]:
     return {"NO_PROXY": hosts, "no_proxy": hosts}
 
 
-def _without_options(environ: Mapping[str, str], prefixes: tuple[str, ...]) -> dict[str, str]:
+def _without_options(environ: Environment, prefixes: tuple[str, ...]) -> dict[str, str]:
     """Return the environment without Python's options and without the variables that have one of the prefixes."""
     return {
         name: value
@@ -304,7 +305,7 @@ def _without_options(environ: Mapping[str, str], prefixes: tuple[str, ...]) -> d
     }
 
 
-def without_other_python(environ: Mapping[str, str]) -> dict[str, str]:
+def without_other_python(environ: Environment) -> dict[str, str]:
     """Return the environment without the paths that would give the lab's Python the modules of another."""
     variables = dict(environ)
     if sys.prefix != sys.base_prefix:  # a virtual environment knows its standard library
@@ -320,7 +321,7 @@ def without_other_python(environ: Mapping[str, str]) -> dict[str, str]:
     return {**variables, "PYTHONPATH": os.pathsep.join(folders)} if folders else variables
 
 
-def _dotfile_overrides(environ: Mapping[str, str]) -> dict[str, str]:
+def _dotfile_overrides(environ: Environment) -> dict[str, str]:
     settings = {
         "PSQLRC": MISSING_FILE,
         "PSQL_HISTORY": os.devnull,

@@ -20,6 +20,7 @@ import psutil
 from aurora_lab.common.environment import PYTHON_COMMAND, UTF8_LOCALE, isolated_environment
 from aurora_lab.common.home import DEFAULT_REGION
 from aurora_lab.common.timeouts import StallTimeout, wait_until
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 from aurora_lab.emulator.dataplane.types import ClusterError
@@ -169,7 +170,7 @@ def persistent_region_launcher(server: Path) -> client.Launcher:
 
     templates = str(server.parent.with_name(TEMPLATES_FOLDER))
 
-    def request(arguments: Sequence[str], folder: Path, environment: Mapping[str, str]) -> Request:
+    def request(arguments: Sequence[str], folder: Path, environment: Environment) -> Request:
         command = [client.DAEMON_MODULE, *arguments, "--template-from", templates]
         return _program_request(command, folder, environment)
 
@@ -182,7 +183,7 @@ def _forking_launcher(
     """Return a launcher that forks regions, and falls back to a subprocess if the fork server fails."""
 
     def launch(
-        arguments: Sequence[str], folder: Path, environment: Mapping[str, str], errors: IO[bytes]
+        arguments: Sequence[str], folder: Path, environment: Environment, errors: IO[bytes]
     ) -> client.RegionProcess:
         read_fd, write_fd = os.pipe()
         try:
@@ -200,7 +201,7 @@ def _forking_launcher(
 
 
 def _graded_region_request(
-    module: str, arguments: Sequence[str], folder: Path, environment: Mapping[str, str]
+    module: str, arguments: Sequence[str], folder: Path, environment: Environment
 ) -> Request:
     # Only embedded servers can keep their data in memory, because a container engine can't see a private mount.
     in_memory = "embedded" in arguments and psutil.virtual_memory().available > MIN_FREE_MEMORY_BYTES
@@ -216,7 +217,7 @@ def fork_program(
     server: Path,
     command: Sequence[str],
     folder: Path,
-    environment: Mapping[str, str],
+    environment: Environment,
     output_fds: tuple[int, int],
     *,
     ends_with_server: bool = False,
@@ -229,7 +230,7 @@ def fork_program(
     )
 
 
-def _program_request(command: Sequence[str], folder: Path, environment: Mapping[str, str]) -> Request:
+def _program_request(command: Sequence[str], folder: Path, environment: Environment) -> Request:
     return {"program": list(command), "environment": dict(environment), "folder": str(folder)}
 
 
@@ -285,7 +286,7 @@ def create_cluster_template(folder: Path, runtime: str, copy_from: Path | None =
 
 @contextmanager
 def run_fork_server(
-    folder: Path, *modules: str, environment: Mapping[str, str] | None = None
+    folder: Path, *modules: str, environment: Environment | None = None
 ) -> Iterator[Path | None]:
     """Run the fork server in a new `folder`. Yield its socket, or None if this system can't fork safely.
 

@@ -1,7 +1,7 @@
 """Starts a temporary region for one run of a notebook."""
 
 import os
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -10,6 +10,7 @@ from typing import IO
 from aurora_lab.common.environment import Audience, internal_environment, jupyter_environment
 from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.common.ports import port_block_variables
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.course.kernel.kernel_connection import find_psql_folder
 from aurora_lab.course.places import WORKSPACE_ENV_VAR
 from aurora_lab.course.views.live_map import MAP_MODE_ENV_VAR
@@ -82,7 +83,7 @@ def fresh_region(
         variables = {postgis.DISABLE_VARIABLE: "1", **port_block_variables(ports)}
 
         def launch(
-            arguments: Sequence[str], cwd: Path, environment: Mapping[str, str], errors: IO[bytes]
+            arguments: Sequence[str], cwd: Path, environment: Environment, errors: IO[bytes]
         ) -> client.RegionProcess:
             return default_launcher(arguments, cwd, {**environment, **variables}, errors)
 

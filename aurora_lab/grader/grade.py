@@ -9,7 +9,7 @@ import re
 import signal
 import subprocess
 import threading
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -19,6 +19,7 @@ from typing import Any
 from aurora_lab.common.environment import PYTHON_COMMAND, internal_environment
 from aurora_lab.common.home import Home
 from aurora_lab.common.timeouts import BUSY_LOAD_FACTOR, StallTimeout
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.course.formats.notebooks import MAX_NOTEBOOK_BYTES
 from aurora_lab.emulator.client.cleanup import destroy_temporary_region
 from aurora_lab.emulator.runtime import ownership
@@ -243,7 +244,7 @@ class _SpawnedPytest:
     """A pytest that was started as a subprocess instead of being forked by the fork server."""
 
     def __init__(
-        self, arguments: Sequence[str], folder: Path, environment: Mapping[str, str], output_fd: int
+        self, arguments: Sequence[str], folder: Path, environment: Environment, output_fd: int
     ) -> None:
         self._process = subprocess.Popen(
             [*PYTHON_COMMAND, "-m", "pytest", *arguments],
@@ -269,7 +270,7 @@ _PytestProcess = ForkedProcess | _SpawnedPytest
 def _start_pytest(
     arguments: Sequence[str],
     folder: Path,
-    environment: Mapping[str, str],
+    environment: Environment,
     output_fd: int,
     server: Path | None,
 ) -> _PytestProcess:

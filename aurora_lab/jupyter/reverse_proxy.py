@@ -5,10 +5,10 @@ token is still required.
 """
 
 import re
-from collections.abc import Mapping
 from dataclasses import dataclass
 from urllib.parse import urlsplit
 
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.course.places import CourseError
 
 ADDRESS_VARIABLE = "AURORA_LAB_ADDRESS"
@@ -37,7 +37,7 @@ class ReverseProxy:
         }
 
 
-def detect_reverse_proxy(environ: Mapping[str, str]) -> ReverseProxy | None:
+def detect_reverse_proxy(environ: Environment) -> ReverseProxy | None:
     """Return the proxy that the environment configures, or None. Raise CourseError for an invalid URL."""
     if url := environ.get(ADDRESS_VARIABLE):
         return ReverseProxy(_normalize_origin(url))

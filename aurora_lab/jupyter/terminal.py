@@ -8,9 +8,9 @@ import os
 import shlex
 import shutil
 import sys
-from collections.abc import Mapping
 from pathlib import Path
 
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.emulator.client.environment import program_folders
 
 GRADING_NOTICE = (
@@ -49,7 +49,7 @@ def write_startup_files(folder: Path) -> None:
         (startup_dir / name).write_text(_FILE_HEADER + text, encoding="utf-8")
 
 
-def terminal_command(folder: Path, environ: Mapping[str, str]) -> list[str]:
+def terminal_command(folder: Path, environ: Environment) -> list[str]:
     """Return the command that starts the learner's `$SHELL` with the startup files in `folder`."""
     startup_dir = _startup_dir(folder)
     shell = environ.get("SHELL") or shutil.which("bash") or "/bin/sh"

@@ -11,7 +11,7 @@ import sys
 import tempfile
 import webbrowser
 from bisect import bisect_left
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import asdict, dataclass, field, replace
 from datetime import UTC, datetime
@@ -40,6 +40,7 @@ from aurora_lab.common.environment import (
 )
 from aurora_lab.common.home import Home
 from aurora_lab.common.python_path import find_conflicting_folders
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.emulator.client import client, launchers
 from aurora_lab.emulator.client.environment import is_lab_environment, program_folders
 from aurora_lab.emulator.client.moved_environment import find_former_python
@@ -90,7 +91,7 @@ _note_finding = partial(Finding, Level.NOTE)
 _missing_finding = partial(Finding, Level.MISSING)
 
 
-def run_checks(home: Home, environ: Mapping[str, str]) -> Iterator[Finding]:
+def run_checks(home: Home, environ: Environment) -> Iterator[Finding]:
     checks: dict[str, Callable[[], Finding]] = {
         "Python": check_python,
         "Packages": lambda: check_packages(environ),
@@ -118,7 +119,7 @@ def check_python() -> Finding:
     return _ok_finding(f"Python {sys.version_info.major}.{sys.version_info.minor} in {sys.prefix}")
 
 
-def check_packages(environ: Mapping[str, str]) -> Finding:
+def check_packages(environ: Environment) -> Finding:
     """Import the lab's dependencies as its own processes do."""
     modules = REGION_IMPORTS if small_install.is_small_install() else f"{REGION_IMPORTS}, {COURSE_IMPORTS}"
     variables = jupyter_environment(internal_environment(environ))
@@ -193,7 +194,7 @@ def check_jupyterlab() -> Finding:
         return _missing_finding("not installed", REINSTALL_ADVICE)
 
 
-def check_aws_cli(environ: Mapping[str, str]) -> Finding:
+def check_aws_cli(environ: Environment) -> Finding:
     """Check which `aws` a lab shell uses, and that it supports `AWS_ENDPOINT_URL`."""
     user_cli = launchers.find_aws_cli(environ)
     bundled_cli = shutil.which("aws", path=os.pathsep.join(program_folders(None)))
@@ -336,7 +337,7 @@ def check_clock(home: Home) -> Finding:
     return _ok_finding(text)
 
 
-def check_browser(environ: Mapping[str, str]) -> Finding:
+def check_browser(environ: Environment) -> Finding:
     """Check that a graphical browser can be opened."""
     advice = "Run `aurora-lab --no-browser` and open the address that it prints."
     if not can_open_browser(environ):
@@ -347,7 +348,7 @@ def check_browser(environ: Mapping[str, str]) -> Finding:
         return _note_finding("none was found", advice)
 
 
-def check_environment(environ: Mapping[str, str]) -> Finding:
+def check_environment(environ: Environment) -> Finding:
     """Check that this shell's environment points at the region."""
     if is_lab_environment(environ):
         return _ok_finding("it points at the region")

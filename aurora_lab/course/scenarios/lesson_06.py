@@ -73,21 +73,19 @@ class ServerlessScenario(Scenario):
         self,
         name: str,
         since: datetime,
-        statistic: str = "Maximum",
-        metric: str = "ServerlessDatabaseCapacity",
     ) -> list[tuple[float, float]]:
-        """Return an instance's CloudWatch metric as (seconds after `since`, value), one point per lab minute."""
+        """Return an instance's capacity in CloudWatch as (seconds after `since`, ACUs), one point per lab minute."""
         datapoints = self.cluster.cloudwatch.get_metric_statistics(
             Namespace="AWS/RDS",
-            MetricName=metric,
+            MetricName="ServerlessDatabaseCapacity",
             Dimensions=[{"Name": "DBInstanceIdentifier", "Value": name}],
             StartTime=since,
             EndTime=datetime.now(UTC) + timedelta(seconds=2),
             Period=1,  # would be 60 on AWS, but a lab minute is shorter than a real one
-            Statistics=[statistic],
+            Statistics=["Maximum"],
         )["Datapoints"]
         return sorted(
-            ((point["Timestamp"] - since).total_seconds(), point[statistic]) for point in datapoints
+            ((point["Timestamp"] - since).total_seconds(), point["Maximum"]) for point in datapoints
         )
 
     def generate_load(self, host: str = "", seconds: float = 5.0, clients: int = 2) -> datetime:

@@ -16,7 +16,6 @@ import atexit
 import ipaddress
 import os
 import sys
-from collections.abc import Mapping
 from functools import partial
 from typing import Any
 from urllib.parse import urlsplit
@@ -24,6 +23,7 @@ from urllib.parse import urlsplit
 lazy from awscli.customizations.commands import BasicCommand  # type: ignore[import-untyped]
 
 from aurora_lab.common.advice import read_advice
+from aurora_lab.common.type_aliases import Environment
 
 ENDPOINT_VARIABLE = "AWS_ENDPOINT_URL"
 LOOKUP_AUDIT_EVENTS = ("socket.getaddrinfo", "socket.gethostbyname")
@@ -71,7 +71,7 @@ def _print_advice_at_exit(parsed: Any, **_: Any) -> None:
         atexit.register(sys.stderr.write, f"The lab's advice: {advice}\n")
 
 
-def has_only_local_endpoints(environ: Mapping[str, str]) -> bool:
+def has_only_local_endpoints(environ: Environment) -> bool:
     """Return whether the environment sets AWS endpoint URLs, and all of them are on this machine."""
     urls = [value for name, value in environ.items() if name.startswith(ENDPOINT_VARIABLE) and value]
     return bool(urls) and all(is_local_host(urlsplit(value).hostname) for value in urls)

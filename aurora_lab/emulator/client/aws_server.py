@@ -18,13 +18,13 @@ import sys
 import tempfile
 import time
 import traceback
-from collections.abc import Mapping
 from dataclasses import dataclass, field
 from importlib import resources
 from pathlib import Path
 from types import ModuleType
 from typing import Any
 
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.emulator.client.launchers import DEFAULT_PROFILE_SECTION, PLUGINS_SECTION
 
 LAB_CONFIG = f"{PLUGINS_SECTION}\n{DEFAULT_PROFILE_SECTION}"
@@ -74,7 +74,7 @@ class LoadedCli:
     driver: Any
     """A prebuilt driver with the RDS service model loaded, for calls with the lab's config file."""
 
-    def run(self, environment: Mapping[str, str]) -> int:
+    def run(self, environment: Environment) -> int:
         """Activate the AWS CLI's modules in this process, run it, and return the exit code."""
         _pop_aws_modules()
         sys.modules.update(self.modules)
@@ -115,7 +115,7 @@ def load_cli() -> LoadedCli:
         os.environ.update(environment)
 
 
-def _has_lab_config(environment: Mapping[str, str]) -> bool:
+def _has_lab_config(environment: Environment) -> bool:
     """Return whether the AWS CLI's settings are the ones with which the prebuilt driver was made."""
     if any(name in environment for name in PROFILE_VARIABLES):
         return False

@@ -25,6 +25,7 @@ from aurora_lab.common.home import APP_ID_VARIABLE, LESSON_APP_ID_PREFIX, TOKEN_
 from aurora_lab.common.json_text import parse_json_object
 from aurora_lab.common.threads import start_daemon
 from aurora_lab.common.timeouts import StallTimeout, wait_until
+from aurora_lab.common.type_aliases import Document, Environment
 from aurora_lab.emulator.controlplane.orphans import stop_orphans
 from aurora_lab.emulator.controlplane.release import region_code_digest
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
@@ -102,12 +103,12 @@ def find_running_region(home: Home) -> RegionInfo | None:
     return result[0] if result is not None else None
 
 
-def find_region_with_status(home: Home) -> tuple[RegionInfo, dict[str, Any]] | None:
+def find_region_with_status(home: Home) -> tuple[RegionInfo, Document] | None:
     """Like `find_running_region`, but also return the status, which is empty if the region is unhealthy."""
     return _probe_region(home, "status")
 
 
-def _probe_region(home: Home, route: str) -> tuple[RegionInfo, dict[str, Any]] | None:
+def _probe_region(home: Home, route: str) -> tuple[RegionInfo, Document] | None:
     info = home.info()
     if info is None or not psutil.pid_exists(info.pid):
         return None
@@ -224,7 +225,7 @@ def _wait_for_exit(process: psutil.Process, seconds: float) -> bool:
     return wait_until(lambda: not is_alive(process), seconds, 0.01)
 
 
-def region_status(home: Home) -> dict[str, Any]:
+def region_status(home: Home) -> Document:
     """Return the status that the lab API reports. Raise RegionError if no region is running."""
     response = call_lab_api(home, "status")
     assert isinstance(response, dict)
@@ -236,14 +237,14 @@ def fetch_clock_scale(home: Home) -> float:
     return float(call_lab_api(home, "clock")["scale"])
 
 
-def fetch_live_state(home: Home, seconds: float = LIVE_STATE_TIMEOUT_SECONDS) -> dict[str, Any]:
+def fetch_live_state(home: Home, seconds: float = LIVE_STATE_TIMEOUT_SECONDS) -> Document:
     """Return the region's current state for the live map. Raise RegionError on a timeout."""
     response = call_lab_api(home, "live", seconds=seconds)
     assert isinstance(response, dict)
     return response
 
 
-def call_lab_api(home: Home, route: str, body: dict[str, Any] | None = None, seconds: float = 60.0) -> Any:
+def call_lab_api(home: Home, route: str, body: Document | None = None, seconds: float = 60.0) -> Any:
     """Send a GET to `/_lab/ROUTE`, or a POST if there is a `body`, and return the JSON. Raise RegionError."""
     info = home.info()
     if info is None:
@@ -271,7 +272,7 @@ def read_lab_api(info: RegionInfo, route: str, **query: object) -> Any:
         raise RegionError(NOT_RUNNING_MESSAGE) from error
 
 
-def _send_request(info: RegionInfo, route: str, body: dict[str, Any] | None, seconds: float = 60.0) -> Any:
+def _send_request(info: RegionInfo, route: str, body: Document | None, seconds: float = 60.0) -> Any:
     request = urllib.request.Request(
         f"{info.url}/_lab/{route}",
         data=None if body is None else json.dumps(body).encode(),
@@ -306,7 +307,7 @@ class _Subprocess:
 def launch_subprocess(
     arguments: Sequence[str],
     folder: Path,
-    environment: Mapping[str, str],
+    environment: Environment,
     stderr: IO[bytes],
     module: str = DAEMON_MODULE,
 ) -> RegionProcess:
@@ -451,7 +452,7 @@ def upgrade_region(home: Home, progress: ProgressCallback = lambda _step: None) 
         ) from error
 
 
-def _compare_release(info: RegionInfo, status: dict[str, Any]) -> ReleaseAge:
+def _compare_release(info: RegionInfo, status: Document) -> ReleaseAge:
     releases = status.get("releases") or []
     # Report SAME, so that the region is left alone, in two more cases: we lack the token that is needed to stop it
     # (as in a graded notebook), or it is unhealthy and so reports no releases.
@@ -460,7 +461,7 @@ def _compare_release(info: RegionInfo, status: dict[str, Any]) -> ReleaseAge:
     return ReleaseAge.LATER if region_code_digest() in releases else ReleaseAge.EARLIER
 
 
-def _count_connections(status: dict[str, Any]) -> int:
+def _count_connections(status: Document) -> int:
     clusters = status.get("clusters") or []
     servers = [item for cluster in clusters for item in cluster.get("instances") or []]
     return sum(int(item.get("connections") or 0) for item in [*servers, *(status.get("databases") or [])])

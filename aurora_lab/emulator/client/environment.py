@@ -24,6 +24,7 @@ from aurora_lab.common.environment import (
 )
 from aurora_lab.common.home import DEFAULT_REGION, DUMMY_KEY, Home, RegionInfo
 from aurora_lab.common.json_text import parse_json_object
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.emulator.client.aws_cli import has_only_local_endpoints
 from aurora_lab.emulator.client.launchers import lab_bin_folders
 
@@ -61,7 +62,7 @@ class EnvironmentChange:
     values: Mapping[str, str]
     unset: tuple[str, ...] = ()
 
-    def apply(self, environment: Mapping[str, str]) -> dict[str, str]:
+    def apply(self, environment: Environment) -> dict[str, str]:
         """Return a copy of `environment` with the change applied."""
         remaining = {name: value for name, value in environment.items() if name not in self.unset}
         return {**remaining, **self.values}
@@ -76,7 +77,7 @@ def activation_change(
     home: Home,
     info: RegionInfo,
     tools: Path | None,
-    environ: Mapping[str, str],
+    environ: Environment,
     save_secrets: bool = True,
     *,
     audience: Audience = Audience.SHELL,
@@ -102,7 +103,7 @@ def activation_change(
     )
 
 
-def notebook_change(environ: Mapping[str, str]) -> EnvironmentChange:
+def notebook_change(environ: Environment) -> EnvironmentChange:
     """Return the change for a kernel that is already connected. Its database login is kept."""
     dropped = [
         name
@@ -114,7 +115,7 @@ def notebook_change(environ: Mapping[str, str]) -> EnvironmentChange:
     )
 
 
-def offline_change(environ: Mapping[str, str]) -> EnvironmentChange:
+def offline_change(environ: Environment) -> EnvironmentChange:
     """Return the change for a kernel without a region, so that its clients can't reach the user's AWS account."""
     values = {
         **Home(Path(MISSING_FILE)).environment(UNREACHABLE_REGION),
@@ -141,18 +142,18 @@ def insert_into_path(environ: MutableMapping[str, str], folder: str, before: str
     environ.update({"PATH": os.pathsep.join(path), SAVED_VARIABLE: json.dumps(saved, sort_keys=True)})
 
 
-def is_lab_environment(environ: Mapping[str, str]) -> bool:
+def is_lab_environment(environ: Environment) -> bool:
     """Return whether the lab has changed `environ`."""
     return SAVED_VARIABLE in environ or environ.get("AWS_ACCESS_KEY_ID") == DUMMY_KEY
 
 
-def is_connected_to_region(environ: Mapping[str, str]) -> bool:
+def is_connected_to_region(environ: Environment) -> bool:
     """Return whether AWS clients in `environ` have the lab's keys and an endpoint on this machine."""
     endpoint = {"AWS_ENDPOINT_URL": environ.get("AWS_ENDPOINT_URL", "")}
     return environ.get("AWS_ACCESS_KEY_ID") == DUMMY_KEY and has_only_local_endpoints(endpoint)
 
 
-def deactivation_change(home: Home, tools: Path | None, environ: Mapping[str, str]) -> EnvironmentChange:
+def deactivation_change(home: Home, tools: Path | None, environ: Environment) -> EnvironmentChange:
     """Return the change that undoes `activation_change`. It is empty if the lab hasn't changed `environ`."""
     if not is_lab_environment(environ):
         return EnvironmentChange({})
@@ -168,13 +169,13 @@ def deactivation_change(home: Home, tools: Path | None, environ: Mapping[str, st
     return EnvironmentChange({**previous, "PATH": os.pathsep.join(path)}, unset)
 
 
-def user_environment(environ: Mapping[str, str]) -> dict[str, str]:
+def user_environment(environ: Environment) -> dict[str, str]:
     """Return `environ` as it was before the lab changed it. In a kernel, it lacks the user's AWS keys."""
     return deactivation_change(Home(Path(MISSING_FILE)), None, environ).apply(environ)
 
 
 def _reversible_change(
-    environ: Mapping[str, str],
+    environ: Environment,
     values: Mapping[str, str],
     dropped: Iterable[str],
     folders: list[str],
@@ -204,12 +205,12 @@ def _connection_variables() -> set[str]:
     return {*AWS_ISOLATION_SETTINGS, *Home(Path(MISSING_FILE)).environment(UNREACHABLE_REGION)}
 
 
-def _node_uses_rds_bundle(home: Home, environ: Mapping[str, str]) -> bool:
+def _node_uses_rds_bundle(home: Home, environ: Environment) -> bool:
     """Return whether Node.js is set to trust a region's or AWS's CA bundle, rather than a company proxy's."""
     return Path(environ.get(NODE_CA_VARIABLE, "")).name == home.ca_file.name
 
 
-def _shell_path(environ: Mapping[str, str]) -> list[str]:
+def _shell_path(environ: Environment) -> list[str]:
     """Return the shell's PATH, without the folder that `uv run` prepends for its child process."""
     path = _split(environ.get("PATH", ""))
     expected = [program_folders(None)[0], *_read_saved_environment(environ).get("path", [])[:1]]
@@ -218,12 +219,12 @@ def _shell_path(environ: Mapping[str, str]) -> list[str]:
     return path
 
 
-def _user_path(environ: Mapping[str, str]) -> list[str]:
+def _user_path(environ: Environment) -> list[str]:
     """Return the shell's PATH, without the folders that the lab has added."""
     return _remove_folders(_shell_path(environ), _read_saved_environment(environ).get("path", []))
 
 
-def _program_path(environ: Mapping[str, str]) -> list[str]:
+def _program_path(environ: Environment) -> list[str]:
     """Return the PATH for a user's program, ordered so that it finds the user's `python`."""
     # `uv run` activates the project's environment for its children. `uvx` only adds the tool's folder.
     path = (
@@ -244,7 +245,7 @@ def _remove_folders(path: list[str], folders: Iterable[str]) -> list[str]:
     return remaining
 
 
-def _read_saved_environment(environ: Mapping[str, str]) -> dict[str, Any]:
+def _read_saved_environment(environ: Environment) -> dict[str, Any]:
     return parse_json_object(environ.get(SAVED_VARIABLE, "{}"))
 
 

@@ -15,7 +15,6 @@ import shutil
 import subprocess
 import sys
 import sysconfig
-from collections.abc import Mapping
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
@@ -26,6 +25,7 @@ from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, Home, RegionInfo
 from aurora_lab.common.home_layout import is_launcher
 from aurora_lab.common.python_path import find_conflicting_folders
 from aurora_lab.common.timeouts import wait_until
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.emulator.client.moved_environment import repair_scripts
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
 lazy from aurora_lab.emulator.runtime import shims
@@ -83,7 +83,7 @@ case $PGHOSTADDR in *,* | "") ;; *) [ -z "$addresses" ] || PGHOSTADDR=${addresse
 """For systems without `shims/host_lists.c`. It sees only lists in the arguments and in PGHOST."""
 
 
-def configure_shell_clients(home: Home, info: RegionInfo, environ: Mapping[str, str]) -> None:
+def configure_shell_clients(home: Home, info: RegionInfo, environ: Environment) -> None:
     """Write the launchers and the AWS config file for lab shells. Raise OSError.
 
     `aws` becomes the first version 2 on the PATH of `environ`, or else the lab's version 1. The config file makes
@@ -136,7 +136,7 @@ def _write_psql_launcher(folder: Path) -> None:
         _write_script(folder / "psql", f'{prefix}exec {psql} "$@"\n')
 
 
-def update_terraform_launchers(folder: Path, environ: Mapping[str, str]) -> None:
+def update_terraform_launchers(folder: Path, environ: Environment) -> None:
     """Offer the lab's OpenTofu under both names, unless the user has either program. Raise OSError."""
     programs = (
         shutil.which(name, path=path) for name in TERRAFORM_PROGRAMS for path in os.get_exec_path(environ)
@@ -156,7 +156,7 @@ def lab_bin_folders() -> list[str]:
     return list(dict.fromkeys(str(folder) for folder in folders))
 
 
-def find_aws_cli(environ: Mapping[str, str], cache_file: Path | None = None) -> str | None:
+def find_aws_cli(environ: Environment, cache_file: Path | None = None) -> str | None:
     """Return the first `aws` on the PATH that is version 2 and honors AWS_ENDPOINT_URL, or None.
 
     `cache_file` caches versions, because `aws --version` takes half a second.
@@ -177,7 +177,7 @@ def find_aws_cli(environ: Mapping[str, str], cache_file: Path | None = None) -> 
     return None
 
 
-def update_aws_launcher(folder: Path, environ: Mapping[str, str]) -> None:
+def update_aws_launcher(folder: Path, environ: Environment) -> None:
     """Point `folder/aws` at the learner's version 2, or remove it if there is none. Raise OSError.
 
     Other users of the region can't read the folder, so their shells fall back to the lab's `aws`. That gets a launcher

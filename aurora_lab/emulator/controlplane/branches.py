@@ -7,7 +7,7 @@ import re
 from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
 from operator import itemgetter
-from typing import Any, cast
+from typing import cast
 
 from aurora_lab.emulator.controlplane.api.errors import (
     aws_error,
@@ -220,7 +220,7 @@ class BranchActions(Actions):
         SourceDBClusterIdentifier: str,
         SourceBranchName: str | None = None,
         TtlSeconds: int | None = None,
-        ScalingConfiguration: dict[str, Any] | None = None,
+        ScalingConfiguration: Document | None = None,
         Tags: Sequence[Tag] | None = None,
     ) -> Document:
         """Start creating a branch of a cluster or of another branch. Raises BranchQuotaExceededFault and others."""
@@ -391,7 +391,7 @@ class BranchActions(Actions):
         ]
 
 
-def _parse_scaling(requested: dict[str, Any]) -> BranchScaling:
+def _parse_scaling(requested: Document) -> BranchScaling:
     """Return the requested scaling configuration with defaults filled in. Raises InvalidParameterValue."""
     scaling = {
         "MaxCapacity": DEFAULT_MAX_CAPACITY,

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.api.errors import AwsError, invalid_parameter_combination
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
@@ -142,7 +143,7 @@ def _build_managed_secret(database: Cluster | Instance) -> ManagedSecret:
     )
 
 
-def generate_password_if_managed(params: dict[str, Any]) -> None:
+def generate_password_if_managed(params: Document) -> None:
     """Add a generated MasterUserPassword to `params` if RDS is to manage it. Raises InvalidParameterCombination."""
     if params.get("ManageMasterUserPassword"):
         if params.get("MasterUserPassword"):
@@ -164,9 +165,7 @@ def global_database_error() -> AwsError:
     )
 
 
-def modify_password_management(
-    region: RegionState, database: Cluster | Instance, params: dict[str, Any]
-) -> None:
+def modify_password_management(region: RegionState, database: Cluster | Instance, params: Document) -> None:
     """Apply a Modify request's parameters for managed passwords. Call this in a transaction.
 
     Raises InvalidParameterCombination or KMSKeyNotAccessibleFault.

@@ -9,6 +9,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Protocol
 
+from aurora_lab.common.type_aliases import Environment
+
 
 class RuntimeUnavailableError(Exception):
     """The runtime can't run servers on this machine. The message says what is missing and what to do."""
@@ -206,7 +208,7 @@ class Runtime(Protocol):
         self,
         root: Path,
         *command: str,
-        env: Mapping[str, str] | None = None,
+        env: Environment | None = None,
         seconds: float = 120.0,
         stdin: str = "",
     ) -> str:

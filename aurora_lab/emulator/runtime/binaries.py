@@ -10,12 +10,13 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.emulator.runtime import package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.downloads import DownloadInterruptedError
@@ -43,7 +44,7 @@ class Binaries:
     """Such as `17.10`."""
     source: str
     """Where the binaries come from, for messages."""
-    environment: Mapping[str, str]
+    environment: Environment
     """The environment variables that the binaries need to find their libraries."""
 
     @property
@@ -64,7 +65,7 @@ class BinariesCandidate:
 
     folder: Path
     source: str
-    environment: Mapping[str, str]
+    environment: Environment
     is_downloaded: bool = False
     """Downloaded binaries are copied before they are used."""
 

@@ -5,7 +5,7 @@ import hashlib
 import shlex
 import threading
 import time
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +13,7 @@ from testcontainers.core.container import DockerContainer
 
 from aurora_lab.common.cancellation import raise_if_cancelled
 from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.emulator.runtime import container_engine, files, image, probe, processes
 from aurora_lab.emulator.runtime.base import (
     BackgroundTool,
@@ -94,7 +95,7 @@ class ContainerRuntime(files.ServerFiles):
         self,
         root: Path,
         *command: str,
-        env: Mapping[str, str] | None = None,
+        env: Environment | None = None,
         seconds: float = 120.0,
         stdin: str = "",
     ) -> str:

@@ -8,12 +8,13 @@ such as a kernel, is often not the one that runs it.
 import json
 import os
 import subprocess
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
 from aurora_lab.common.environment import download_environment
 from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.company_network import ca_variables, diagnose
@@ -56,7 +57,7 @@ def run_download(
     title: str,
     staging: Path,
     folder: Path,
-    environment: Mapping[str, str] | None = None,
+    environment: Environment | None = None,
 ) -> str:
     """Run a command for as long as it writes to `staging` or to the download `folder`, and return its output.
 

@@ -7,7 +7,7 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -19,6 +19,7 @@ from aurora_lab.common.cancellation import Cancelled, cancellation_check, raise_
 from aurora_lab.common.ports import is_port_free
 from aurora_lab.common.threads import start_daemon
 from aurora_lab.common.timeouts import StallTimeout, wait_until
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.emulator.runtime import (
     background_tools,
     files,
@@ -178,7 +179,7 @@ class EmbeddedRuntime(files.ServerFiles):
         self,
         root: Path,
         *command: str,
-        env: Mapping[str, str] | None = None,
+        env: Environment | None = None,
         seconds: float = 120.0,
         stdin: str = "",
     ) -> str:
@@ -354,7 +355,7 @@ class EmbeddedRuntime(files.ServerFiles):
         return self._spawn_detached(command, checked or environment, spec.data, spec.log_file)
 
     def _spawn_detached(
-        self, command: list[str], environment: Mapping[str, str], cwd: Path, log_file: Path
+        self, command: list[str], environment: Environment, cwd: Path, log_file: Path
     ) -> psutil.Process:
         """Start a process that runs as the server user and outlives this process. Raises OSError."""
         with open_server_log(log_file, self.user) as server_log:

@@ -3,11 +3,12 @@
 import os
 import signal
 from abc import ABC, abstractmethod
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any, Protocol
 
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.grader.sandbox import supervisor
 from aurora_lab.grader.sandbox.paths import hidden_folders, links_to, visible_paths
 from aurora_lab.grader.sandbox.users import UidLease
@@ -64,7 +65,7 @@ class SandboxJob:
     """A command to run in a sandbox, with the files and addresses that it may use."""
 
     command: Sequence[str]
-    environment: Mapping[str, str]
+    environment: Environment
     folder: Path
     """The working directory."""
     writable: Sequence[Path]

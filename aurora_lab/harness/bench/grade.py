@@ -29,6 +29,7 @@ import psutil
 from rich.console import Console
 from rich.table import Table
 
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.lab import CHECK_MODE_ENV_VAR
 from aurora_lab.course.places import find_places
@@ -142,7 +143,7 @@ def measure_our_grader(count: int, sandbox: str) -> list[GraderResult]:
     ]
 
 
-def measure_nbgrader(folder: Path, environment: Mapping[str, str], count: int) -> GraderResult:
+def measure_nbgrader(folder: Path, environment: Environment, count: int) -> GraderResult:
     tool_environment = {
         **environment,
         CHECK_MODE_ENV_VAR: "raise",
@@ -179,7 +180,7 @@ def measure_nbgrader(folder: Path, environment: Mapping[str, str], count: int) -
     )
 
 
-def measure_otter(folder: Path, environment: Mapping[str, str], count: int) -> GraderResult:
+def measure_otter(folder: Path, environment: Environment, count: int) -> GraderResult:
     """Measure `otter run` for each submission, using a temporary installation."""
     uv = shutil.which("uv")
     if uv is None:
@@ -253,7 +254,7 @@ def _system_cpu_seconds() -> float:
     return float(times.user + times.system + getattr(times, "nice", 0.0))
 
 
-def _run_tool(command: Sequence[str], folder: Path, environment: Mapping[str, str]) -> None:
+def _run_tool(command: Sequence[str], folder: Path, environment: Environment) -> None:
     """Raise NotMeasuredError if the command fails."""
     try:
         result = subprocess.run(

@@ -10,6 +10,7 @@ from typing import Any
 from botocore import xform_name
 lazy from botocore.model import OperationModel
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.api.codec.base import UNSET_VALUES, Codec
 from aurora_lab.emulator.controlplane.api.codec.error_responses import truncate_value
 from aurora_lab.emulator.controlplane.api.codec.validation import InvalidInputError, validate_params
@@ -17,7 +18,7 @@ from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpRequest, HttpRes
 from aurora_lab.emulator.controlplane.api.errors import not_implemented_error
 lazy from aurora_lab.emulator.controlplane.api.pagination import Paginator, find_paginator
 
-ProviderMethod = Callable[..., dict[str, Any] | None]
+ProviderMethod = Callable[..., Document | None]
 
 KNOWN_PARAMETERS_FILE = Path(__file__).with_name("known_parameters.txt")
 """The parameters that the actions were written for; see `known_parameters.py`."""

@@ -14,6 +14,8 @@ lazy import botocore.loaders as botocore_loaders
 lazy import botocore.model as botocore_model
 lazy from botocore.model import ServiceModel, Shape
 
+from aurora_lab.common.type_aliases import Document
+
 PARAMS_WITH_DOCUMENTED_LIMITS = frozenset({"Filters", "MaxRecords", "MaxResults"})
 """The parameters whose limits AWS states only in their documentation."""
 
@@ -32,7 +34,7 @@ class CompactFileLoader:
         return json.loads(text, object_hook=partial(_compact_object, {}))
 
 
-def _compact_object(references: dict[str, dict[str, Any]], items: dict[str, Any]) -> dict[str, Any]:
+def _compact_object(references: dict[str, Document], items: Document) -> Document:
     """Drop documentation, and intern shape references such as {"shape": "String"}, which use most of the remaining
     memory.
     """
@@ -54,7 +56,7 @@ def _create_loader() -> Any:
     )
 
 
-def load_partitions() -> list[dict[str, Any]]:
+def load_partitions() -> list[Document]:
     """Return AWS's partitions, with their Regions and services. The file is large, so it isn't cached."""
     return list(_create_loader().load_data("endpoints")["partitions"])
 
@@ -71,10 +73,10 @@ def service_model(service: str) -> ServiceModel:
 
 
 @cache
-def paginator_configs(service: str) -> dict[str, dict[str, Any]]:
+def paginator_configs(service: str) -> dict[str, Document]:
     """Return botocore's paginator definitions for a service, by operation."""
     try:
-        configs: dict[str, dict[str, Any]] = _create_loader().load_service_model(service, "paginators-1")[
+        configs: dict[str, Document] = _create_loader().load_service_model(service, "paginators-1")[
             "pagination"
         ]
     except botocore_exceptions.DataNotFoundError:

@@ -10,6 +10,7 @@ from typing import Any
 
 lazy from botocore.model import OperationModel
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.api.codec.validation import InvalidInputError, ParamViolation
 from aurora_lab.emulator.controlplane.api.models import paginator_configs, service_model
 
@@ -57,7 +58,7 @@ class Paginator:
             raise InvalidInputError(ParamViolation((self.marker_param,), "marker", marker))
         return start, size
 
-    def slice_output(self, output: dict[str, Any], start: int, size: int) -> dict[str, Any]:
+    def slice_output(self, output: Document, start: int, size: int) -> Document:
         """Return one page of an output. An output that already has a next marker is returned unchanged.
 
         In place of a list without a limit, a provider returns a function of `start` and a count. That returns the
@@ -106,7 +107,7 @@ def find_paginator(service: str, operation: str) -> Paginator | None:
     )
 
 
-def _infer_paginator_config(model: OperationModel) -> dict[str, Any] | None:
+def _infer_paginator_config(model: OperationModel) -> Document | None:
     """Infer the definition of a paginator that botocore lacks (DescribeDBShardGroups)."""
     inputs: Any = model.input_shape.members if model.input_shape else {}
     output: Any = model.output_shape.members if model.output_shape else {}
@@ -152,7 +153,7 @@ def _value_at(value: Any, path: tuple[str, ...]) -> Any:
     return value
 
 
-def _with_value_at(output: dict[str, Any], path: tuple[str, ...], value: Any) -> dict[str, Any]:
+def _with_value_at(output: Document, path: tuple[str, ...], value: Any) -> Document:
     if len(path) == 1:
         return {**output, path[0]: value}
     return {**output, path[0]: _with_value_at(output.get(path[0]) or {}, path[1:], value)}

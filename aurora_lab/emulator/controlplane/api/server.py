@@ -17,6 +17,7 @@ from waitress.utilities import InternalServerError  # type: ignore[import-untype
 from waitress.wasyncore import close_all  # type: ignore[import-untyped]
 
 from aurora_lab.common.timeouts import wait_until
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.api.access_control import UNAUTHORIZED_UID_KEY
 from aurora_lab.emulator.controlplane.api.codec.error_responses import build_error_response, guess_protocol
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpRequest
@@ -104,9 +105,9 @@ class _ErrorTask(ErrorTask):  # type: ignore[misc]
 class _Task(WSGITask):  # type: ignore[misc]
     wrote_header: bool
 
-    def get_environment(self) -> dict[str, Any]:
+    def get_environment(self) -> Document:
         """Add the peer's user id, if that user is unauthorized."""
-        environ: dict[str, Any] = super().get_environment()
+        environ: Document = super().get_environment()
         environ[UNAUTHORIZED_UID_KEY] = self.channel.unauthorized_uid
         return environ
 

@@ -39,7 +39,7 @@ PREDEFINED_METRICS = {
 
 class TargetPrivate(TypedDict):
     tags: dict[str, str]
-    past: dict[str, Any]
+    past: Document
     """When a policy last scaled out (`out_at`) and in (`in_at`), as Unix times.
 
     `out_to` is the number of readers after the last scale-out.
@@ -51,7 +51,7 @@ class Target(ScalableTarget):
 
 
 class PolicyPrivate(TypedDict, total=False):
-    alarms: dict[str, dict[str, Any]]
+    alarms: dict[str, Document]
     """The id, state, reason and time of the last state change, for each of `High` and `Low`."""
     points: list[Any]
     """The metric's recent datapoints, one per minute, oldest first."""

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from typing import Any
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.autoscaling import documents, validation
 from aurora_lab.emulator.controlplane.autoscaling.activities import enforce_capacity_range
@@ -31,7 +32,7 @@ class ScalingProvider(Actions):
         RoleARN: str | None = None,
         SuspendedState: Any | None = None,
         Tags: dict[str, str] | None = None,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Register a cluster or change its capacity range. An available cluster is scaled into the range."""
         del RoleARN  # Aurora always uses its service-linked role (FACTS 6.13).
         region = self.region
@@ -69,13 +70,13 @@ class ScalingProvider(Actions):
         ServiceNamespace: str,
         ResourceIds: Sequence[str] | None = None,
         ScalableDimension: str | None = None,
-    ) -> dict[str, Any]:
+    ) -> Document:
         targets = self._list_documents(documents.TARGET, ServiceNamespace, ResourceIds, ScalableDimension)
         return {"ScalableTargets": [public_fields(item) for item in targets]}
 
     def deregister_scalable_target(
         self, *, ServiceNamespace: str, ResourceId: str, ScalableDimension: str
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Remove a target with its policies and alarms. The readers that it created are kept."""
         resource_id = validation.normalize_resource_id(ServiceNamespace, ResourceId, ScalableDimension)
         with self.region.store.transaction():
@@ -91,10 +92,10 @@ class ScalingProvider(Actions):
         ResourceId: str,
         ScalableDimension: str,
         PolicyType: str | None = None,
-        StepScalingPolicyConfiguration: dict[str, Any] | None = None,
-        TargetTrackingScalingPolicyConfiguration: dict[str, Any] | None = None,
-        PredictiveScalingPolicyConfiguration: dict[str, Any] | None = None,
-    ) -> dict[str, Any]:
+        StepScalingPolicyConfiguration: Document | None = None,
+        TargetTrackingScalingPolicyConfiguration: Document | None = None,
+        PredictiveScalingPolicyConfiguration: Document | None = None,
+    ) -> Document:
         """Create a target tracking policy with its two alarms, or change its configuration."""
         region = self.region
         resource_id = validation.normalize_resource_id(ServiceNamespace, ResourceId, ScalableDimension)
@@ -143,7 +144,7 @@ class ScalingProvider(Actions):
         PolicyNames: Sequence[str] | None = None,
         ResourceId: str | None = None,
         ScalableDimension: str | None = None,
-    ) -> dict[str, Any]:
+    ) -> Document:
         resource_ids = None if ResourceId is None else [ResourceId]
         policies = [
             {**public_fields(item), "Alarms": documents.format_policy_alarms(self.region, item)}
@@ -161,7 +162,7 @@ class ScalingProvider(Actions):
         ScheduledActionNames: Sequence[str] | None = None,
         ResourceId: str | None = None,
         ScalableDimension: str | None = None,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Return an empty list: the lab has no scheduled actions."""
         del ScheduledActionNames
         validation.validate_namespace(ServiceNamespace)
@@ -170,7 +171,7 @@ class ScalingProvider(Actions):
 
     def delete_scaling_policy(
         self, *, PolicyName: str, ServiceNamespace: str, ResourceId: str, ScalableDimension: str
-    ) -> dict[str, Any]:
+    ) -> Document:
         store = self.region.store
         resource_id = validation.normalize_resource_id(ServiceNamespace, ResourceId, ScalableDimension)
         with store.transaction():
@@ -190,7 +191,7 @@ class ScalingProvider(Actions):
         ResourceId: str | None = None,
         ScalableDimension: str | None = None,
         IncludeNotScaledActivities: bool = False,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """List activities, newest first. On request, include those that did not scale, with the reasons."""
         resource_ids = None if ResourceId is None else [ResourceId]
         activities = [
@@ -204,10 +205,10 @@ class ScalingProvider(Actions):
             "ScalingActivities": [public_fields(item) for item in documents.sort_newest_first(activities)]
         }
 
-    def list_tags_for_resource(self, *, ResourceARN: str) -> dict[str, Any]:
+    def list_tags_for_resource(self, *, ResourceARN: str) -> Document:
         return {"Tags": self._get_target_by_arn(ResourceARN)["_lab"]["tags"]}
 
-    def tag_resource(self, *, ResourceARN: str, Tags: dict[str, str]) -> dict[str, Any]:
+    def tag_resource(self, *, ResourceARN: str, Tags: dict[str, str]) -> Document:
         """Add or change a target's tags."""
         with self.region.store.transaction():
             target = self._get_target_by_arn(ResourceARN)
@@ -217,7 +218,7 @@ class ScalingProvider(Actions):
             self.region.store.put(documents.TARGET, target["ResourceId"], target)
         return {}
 
-    def untag_resource(self, *, ResourceARN: str, TagKeys: Sequence[str]) -> dict[str, Any]:
+    def untag_resource(self, *, ResourceARN: str, TagKeys: Sequence[str]) -> Document:
         """Remove a target's tags; unknown keys are ignored."""
         with self.region.store.transaction():
             target = self._get_target_by_arn(ResourceARN)

@@ -12,6 +12,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any, Final
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.blue_green.documents import (
     CLONE_TASK,
     INSTANCES_TASK,
@@ -209,7 +210,7 @@ def update_deployment_private_fields(region: RegionState, deployment: Deployment
     region.update_document(BLUE_GREEN, deployment_id(deployment), lambda item: item["_lab"].update(private))  # type: ignore[typeddict-item]
 
 
-def _clone_params(deployment: Deployment, blue: Cluster) -> dict[str, Any]:
+def _clone_params(deployment: Deployment, blue: Cluster) -> Document:
     """Return restore parameters for the blue cluster's settings that a clone would not inherit."""
     green_spec = deployment["_lab"]["wanted"]
     same_version = green_spec["EngineVersion"] == blue["EngineVersion"]

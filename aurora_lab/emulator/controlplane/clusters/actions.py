@@ -295,7 +295,7 @@ class ClusterActions(Actions):
 
 
 def store_new_cluster(
-    region: RegionState, identifier: str, params: dict[str, Any], restore: Document | None = None
+    region: RegionState, identifier: str, params: Document, restore: Document | None = None
 ) -> Cluster:
     """Store a new cluster from validated parameters, and wake its controller to create it.
 
@@ -354,9 +354,7 @@ def store_new_cluster(
     return cluster
 
 
-def _resolve_new_cluster_groups(
-    region: RegionState, params: dict[str, Any], restore: Document | None
-) -> list[str]:
+def _resolve_new_cluster_groups(region: RegionState, params: Document, restore: Document | None) -> list[str]:
     """Return a new cluster's security groups. A copy in its source's subnets can have whichever the source has."""
     subnet_group = (params.get("DBSubnetGroupName") or DEFAULT_SUBNET_GROUP).lower()
     sources = (

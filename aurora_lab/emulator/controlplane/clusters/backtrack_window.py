@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any, Final
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination, invalid_parameter_value
 from aurora_lab.emulator.controlplane.clusters.backups import TIMESTAMP_RESOLUTION_SECONDS
 from aurora_lab.emulator.controlplane.schema.documents import Cluster
@@ -51,9 +52,7 @@ def format_backtrack_fields(region: RegionState, cluster: Cluster) -> Mapping[st
     seconds = cluster.get("BacktrackWindow")
     if not seconds:
         return {}
-    fields: dict[str, Any] = {
-        "BacktrackConsumedChangeRecords": cluster.get("BacktrackConsumedChangeRecords", 0)
-    }
+    fields: Document = {"BacktrackConsumedChangeRecords": cluster.get("BacktrackConsumedChangeRecords", 0)}
     if restore_window := region.cluster_data_plane(cluster).backup.archive.restore_window():
         earliest = max(
             datetime.now(UTC).timestamp() - region.clock.to_real_seconds(seconds),

@@ -59,7 +59,7 @@ CANNOT_REBOOT = (
 )
 
 
-def build_cluster_document(region: RegionState, identifier: str, params: dict[str, Any]) -> Cluster:
+def build_cluster_document(region: RegionState, identifier: str, params: Document) -> Cluster:
     """Build the document of a new cluster, with the status `creating`, from validated parameters."""
     resource_id = f"cluster-{random_id(26)}"
     storage_type = params.get("StorageType") or "aurora"
@@ -169,7 +169,7 @@ def set_storage_type(region: RegionState, document: Cluster, storage_type: str) 
     document["StorageType"] = storage_type
 
 
-def set_serverless_scaling(document: Cluster, scaling: dict[str, Any]) -> None:
+def set_serverless_scaling(document: Cluster, scaling: Document) -> None:
     """Set the Serverless v2 capacity range. SecondsUntilAutoPause exists only with a minimum of 0 (FACTS 5.14)."""
     configuration: ServerlessV2ScalingConfigurationInfo = {
         "MinCapacity": scaling["MinCapacity"],

@@ -5,8 +5,8 @@ internet access gateway (`network_access.py`) and its master user's IAM authenti
 """
 
 from itertools import count
-from typing import Any
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination
 from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions
 from aurora_lab.emulator.controlplane.clusters.network_access import is_default_port
@@ -50,7 +50,7 @@ PRESETS: dict[str, tuple[object, str]] = {
 """The only value that each of these parameters may have (None: no value), and the advice if a request has another."""
 
 
-def apply_express_presets(region: RegionState, engine: str, params: dict[str, Any]) -> None:
+def apply_express_presets(region: RegionState, engine: str, params: Document) -> None:
     """Add the presets to CreateDBCluster's parameters. Raise InvalidParameterCombination if one contradicts them."""
     if engine != AURORA_POSTGRESQL:
         raise invalid_parameter_combination(

@@ -26,8 +26,9 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from operator import itemgetter
-from typing import Any, Literal
+from typing import Literal
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.schema.documents import (
     Cluster,
     Instance,
@@ -55,7 +56,7 @@ class _Recording:
     new_writer: str = ""
     next_start: str = ""
     """Without a failover, the kind of step that the next start of an instance is."""
-    steps: list[dict[str, Any]] = field(default_factory=list)
+    steps: list[Document] = field(default_factory=list)
     first_connections: dict[str, str] = field(default_factory=dict)
     """When a client first reached each instance. The router's thread adds to it."""
 
@@ -123,7 +124,7 @@ class FailoverRecorder:
             recording.down_writer = ""
             self.record("rejoined", instance)
 
-    def recent_steps(self, cluster: Cluster) -> list[dict[str, Any]]:
+    def recent_steps(self, cluster: Cluster) -> list[Document]:
         """Return the steps in order, or none if the failover is long past or a rollback has undone it."""
         recording = self._recording
         if recording is None or not (steps := list(recording.steps)):
@@ -135,7 +136,7 @@ class FailoverRecorder:
             return []
         return sorted([*steps, *_connection_steps(steps, recording)], key=itemgetter("at"))
 
-    def _describe_cluster(self, cluster: Cluster, recording: _Recording) -> dict[str, Any]:
+    def _describe_cluster(self, cluster: Cluster, recording: _Recording) -> Document:
         store = self._region.store
         identifier = cluster["DBClusterIdentifier"]
         return {
@@ -156,7 +157,7 @@ class FailoverRecorder:
             ],
         }
 
-    def _describe_instance(self, instance: Instance, recording: _Recording) -> dict[str, Any]:
+    def _describe_instance(self, instance: Instance, recording: _Recording) -> Document:
         name = instance["DBInstanceIdentifier"]
         is_serving = instance["DbiResourceId"] in self._serving() and name != recording.down_writer
         return {
@@ -172,7 +173,7 @@ class FailoverRecorder:
         }
 
 
-def _connection_steps(steps: list[dict[str, Any]], recording: _Recording) -> list[dict[str, Any]]:
+def _connection_steps(steps: list[Document], recording: _Recording) -> list[Document]:
     """Return a step for each first connection, with the state of the step before it."""
     kinds = ("repointed", recording.next_start)
     repointed_at = next((step["at"] for step in steps if step["kind"] in kinds), None)

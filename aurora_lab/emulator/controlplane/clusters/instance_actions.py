@@ -320,14 +320,12 @@ def set_parameter_group(region: RegionState, instance: Instance, group: str) -> 
     ]
 
 
-def _merge_pending_values(
-    region: RegionState, instance: Instance, params: dict[str, Any]
-) -> PendingModifiedValues:
+def _merge_pending_values(region: RegionState, instance: Instance, params: Document) -> PendingModifiedValues:
     """Return the already pending changes merged with the requested ones.
 
     Raise DBInstanceAlreadyExistsFault if the new identifier is taken.
     """
-    pending: dict[str, Any] = {
+    pending: Document = {
         **instance["PendingModifiedValues"],
         **pick_fields(params, ("DBInstanceClass", "CACertificateIdentifier")),
     }

@@ -69,7 +69,7 @@ COPIED_CLUSTER_FIELDS = (
 
 
 def build_instance_document(
-    region: RegionState, cluster: Cluster, identifier: str, params: dict[str, Any], siblings: list[Instance]
+    region: RegionState, cluster: Cluster, identifier: str, params: Document, siblings: list[Instance]
 ) -> Instance:
     """Build the document of a new Aurora instance, with the status `creating`, from validated parameters."""
     cluster_zones = usable_zones(region, subnet_group_name(cluster))

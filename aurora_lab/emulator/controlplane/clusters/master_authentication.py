@@ -3,8 +3,7 @@
 With `iam-db-auth`, the master user is a member of `rds_iam` and has no password (FACTS 13.30).
 """
 
-from typing import Any
-
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.api.errors import (
     aws_error,
     invalid_parameter_combination,
@@ -19,7 +18,7 @@ PASSWORD = "password"
 PASSWORD_PARAMS = ("MasterUserPassword", "ManageMasterUserPassword")
 
 
-def validate_master_authentication(engine: str, params: dict[str, Any], iam_enabled: bool) -> None:
+def validate_master_authentication(engine: str, params: Document, iam_enabled: bool) -> None:
     """Validate a request's MasterUserAuthenticationType. `iam_enabled` is the cluster's setting after the request."""
     requested = params.get("MasterUserAuthenticationType")
     if requested in (None, PASSWORD):
@@ -49,7 +48,7 @@ def format_lockout_advice(cluster: Cluster) -> str:
     )
 
 
-def modify_master_authentication(cluster: Cluster, params: dict[str, Any]) -> None:
+def modify_master_authentication(cluster: Cluster, params: Document) -> None:
     """Record ModifyDBCluster's change of the authentication type, for the controller to apply. Raise AwsError.
 
     Call this after the request's EnableIAMDatabaseAuthentication has been applied to `cluster`.
@@ -72,7 +71,7 @@ def modify_master_authentication(cluster: Cluster, params: dict[str, Any]) -> No
         )
 
 
-def _switch_to_iam(cluster: Cluster, params: dict[str, Any]) -> None:
+def _switch_to_iam(cluster: Cluster, params: Document) -> None:
     require_not_replica(cluster, "Changing the master user's authentication type")
     if secondary_storage_server(cluster) is not None:
         raise aws_error(

@@ -1,7 +1,6 @@
 """Applies ModifyDBCluster to the documents of a cluster and its instances: settings, port and name."""
 
-from typing import Any
-
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.api.errors import aws_error, invalid_parameter_combination
 from aurora_lab.emulator.controlplane.clusters.backtrack_window import set_backtrack_window
 from aurora_lab.emulator.controlplane.clusters.documents import (
@@ -69,7 +68,7 @@ MONITORING_PARAMS = ("MonitoringInterval", "MonitoringRoleArn")
 """These parameters and those in `INSIGHTS_PARAMS` are copied from the cluster to its instances."""
 
 
-def apply_cluster_settings(region: RegionState, cluster: Cluster, params: dict[str, Any]) -> None:
+def apply_cluster_settings(region: RegionState, cluster: Cluster, params: Document) -> None:
     """Update a cluster's document, and the fields that its instances copy from it. Raise AwsError."""
     version = cluster["EngineVersion"]
     if "DBSubnetGroup" in cluster:
@@ -108,7 +107,7 @@ def apply_cluster_settings(region: RegionState, cluster: Cluster, params: dict[s
             put_instance(region, instance)
 
 
-def _set_placement(region: RegionState, cluster: Cluster, params: dict[str, Any]) -> None:
+def _set_placement(region: RegionState, cluster: Cluster, params: Document) -> None:
     cluster["VpcSecurityGroups"] = format_security_groups(resolve_placement(region, params, cluster))
     name = params.get("DBSubnetGroupName")
     if name is not None and name.lower() != cluster["DBSubnetGroup"].lower():
@@ -116,7 +115,7 @@ def _set_placement(region: RegionState, cluster: Cluster, params: dict[str, Any]
         cluster["DBSubnetGroup"] = str(get_subnet_group(region, name)["DBSubnetGroupName"])
 
 
-def _set_cluster_monitoring(region: RegionState, cluster: Cluster, params: dict[str, Any]) -> None:
+def _set_cluster_monitoring(region: RegionState, cluster: Cluster, params: Document) -> None:
     """Set Enhanced Monitoring for a cluster.
 
     Raise InvalidParameterCombination if its instances have different intervals (UG `USER_Monitoring.OS.Enabling`).
@@ -130,7 +129,7 @@ def _set_cluster_monitoring(region: RegionState, cluster: Cluster, params: dict[
     set_enhanced_monitoring(cluster, params)
 
 
-def _set_windows(cluster: Cluster, params: dict[str, Any]) -> None:
+def _set_windows(cluster: Cluster, params: Document) -> None:
     backup = params.get("PreferredBackupWindow")
     maintenance = params.get("PreferredMaintenanceWindow")
     if backup is not None or maintenance is not None:
@@ -139,7 +138,7 @@ def _set_windows(cluster: Cluster, params: dict[str, Any]) -> None:
         )
 
 
-def _set_capacity_range(cluster: Cluster, scaling: dict[str, Any]) -> None:
+def _set_capacity_range(cluster: Cluster, scaling: Document) -> None:
     merged = {**cluster.get("ServerlessV2ScalingConfiguration", {}), **scaling}
     if merged.get("MinCapacity") != 0 and "SecondsUntilAutoPause" not in scaling:
         merged.pop("SecondsUntilAutoPause", None)

@@ -6,6 +6,7 @@ A cluster behind the gateway has no subnet group and no security groups, and acc
 from collections.abc import Mapping
 from typing import Any
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination
 from aurora_lab.emulator.controlplane.clusters.documents import (
     load_cluster_instances,
@@ -58,7 +59,7 @@ def requests_gateway(engine: str, params: Mapping[str, Any]) -> bool:
 
 
 def validate_new_network_access(
-    region: RegionState, engine: str, params: dict[str, Any], *, is_restore: bool
+    region: RegionState, engine: str, params: Document, *, is_restore: bool
 ) -> None:
     """Validate a new cluster's network access type, and give one with a gateway the default port. Raise AwsError."""
     if not requests_gateway(engine, params):
@@ -72,7 +73,7 @@ def validate_new_network_access(
         raise invalid_parameter_combination(f"{GATEWAY} requires MasterUserAuthenticationType {IAM_DB_AUTH}.")
 
 
-def extract_network_change(region: RegionState, cluster: Cluster, params: dict[str, Any]) -> None:
+def extract_network_change(region: RegionState, cluster: Cluster, params: Document) -> None:
     """Record ModifyDBCluster's move into or out of a VPC as pending, and remove its parameters from `params`.
 
     Raise AwsError if the move is invalid, or if the request has settings that the gateway doesn't allow.
@@ -119,7 +120,7 @@ def apply_network_change(region: RegionState, cluster: Cluster) -> None:
     cluster["Status"] = "modifying"
 
 
-def _extract_vpc_settings(region: RegionState, cluster: Cluster, params: dict[str, Any]) -> dict[str, Any]:
+def _extract_vpc_settings(region: RegionState, cluster: Cluster, params: Document) -> Document:
     subnet_group = params.pop("DBSubnetGroupName", None) or DEFAULT_SUBNET_GROUP
     validate_network(region, subnet_group, params.pop("NetworkType", None))
     validate_instances_fit(region, subnet_group, load_cluster_instances(region, cluster))

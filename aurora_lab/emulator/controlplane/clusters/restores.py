@@ -217,8 +217,8 @@ class ClusterRestoreActions(Actions):
 
 
 def build_restore_params(
-    region: RegionState, source: ClusterSource, params: dict[str, Any], database: str | None
-) -> dict[str, Any]:
+    region: RegionState, source: ClusterSource, params: Document, database: str | None
+) -> Document:
     """Return the new cluster's parameters: the request's, merged with those inherited from the source.
 
     The parameter group, subnet group and security groups aren't inherited (FACTS 11.3), nor is the port in a

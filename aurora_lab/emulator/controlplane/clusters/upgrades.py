@@ -3,8 +3,6 @@
 `upgrade_steps.py` carries them out.
 """
 
-from typing import Any
-
 from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination
 from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances
 from aurora_lab.emulator.controlplane.clusters.validation import (
@@ -27,7 +25,7 @@ PARAMETER_GROUP_PARAMS = ("DBClusterParameterGroupName", "DBInstanceParameterGro
 """The request parameters that name the parameter groups for a new major version."""
 
 
-def resolve_target_version(region: RegionState, cluster: Cluster, params: dict[str, Any]) -> str | None:
+def resolve_target_version(region: RegionState, cluster: Cluster, params: Document) -> str | None:
     """Return the version to upgrade to, or None if none was requested or the cluster already has it.
 
     This installs the version if necessary, so don't call it in a transaction. Raise InvalidParameterCombination.
@@ -51,7 +49,7 @@ def resolve_target_version(region: RegionState, cluster: Cluster, params: dict[s
 
 
 def build_upgrade_record(
-    region: RegionState, cluster: Cluster, target_version: str, params: dict[str, Any]
+    region: RegionState, cluster: Cluster, target_version: str, params: Document
 ) -> Document:
     """Validate an upgrade, and return its versions and parameter groups. Raise AwsError if it isn't possible."""
     current = cluster["EngineVersion"]
@@ -101,7 +99,7 @@ def begin_cluster_upgrade(region: RegionState, cluster: Cluster, upgrade: Docume
 
 
 def schedule_upgrade(
-    region: RegionState, cluster: Cluster, upgrade: Document | None, params: dict[str, Any]
+    region: RegionState, cluster: Cluster, upgrade: Document | None, params: Document
 ) -> None:
     """Start an upgrade now, or defer it to the maintenance window.
 

@@ -1,8 +1,8 @@
 """Validates requests for Aurora clusters and instances, and raises the same errors as AWS."""
 
 from collections.abc import Sequence
-from typing import Any
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.api.errors import (
     aws_error,
     invalid_parameter_combination,
@@ -88,7 +88,7 @@ DELETABLE_INSTANCE_STATUSES = KEY_INACCESSIBLE_STATUSES | {
 }
 
 
-def validate_create_cluster(engine: str, params: dict[str, Any]) -> None:
+def validate_create_cluster(engine: str, params: Document) -> None:
     """Validate the CreateDBCluster parameters that a restore doesn't have, such as the master user. Raise AwsError."""
     if engine in ("postgres", "mysql"):
         raise invalid_parameter_combination(
@@ -110,14 +110,14 @@ def validate_create_cluster(engine: str, params: dict[str, Any]) -> None:
         engine_rules.validate_database_name(params["DatabaseName"])
 
 
-def _validate_engine_mode(params: dict[str, Any]) -> None:
+def _validate_engine_mode(params: Document) -> None:
     if params.get("EngineMode") not in (None, "provisioned"):
         raise invalid_parameter_value(
             f"The engine mode {params['EngineMode']} you requested is currently unavailable."
         ).with_advice("Aurora Serverless v1 has been discontinued. Use ServerlessV2ScalingConfiguration.")
 
 
-def validate_new_cluster_settings(params: dict[str, Any]) -> None:
+def validate_new_cluster_settings(params: Document) -> None:
     """Validate the settings of a cluster that is being created or restored. Raise AwsError."""
     _validate_engine_mode(params)
     if scaling := params.get("ServerlessV2ScalingConfiguration"):
@@ -131,7 +131,7 @@ def validate_new_cluster_settings(params: dict[str, Any]) -> None:
     _validate_cluster_values(params)
 
 
-def validate_modify_cluster(params: dict[str, Any]) -> None:
+def validate_modify_cluster(params: Document) -> None:
     """Validate the parts of ModifyDBCluster that don't depend on the cluster. Raise AwsError."""
     if params.get("EngineMode") not in (None, "provisioned"):
         raise invalid_parameter_combination(
@@ -141,7 +141,7 @@ def validate_modify_cluster(params: dict[str, Any]) -> None:
     _validate_cluster_values(params)
 
 
-def _validate_cluster_values(params: dict[str, Any]) -> None:
+def _validate_cluster_values(params: Document) -> None:
     if (password := params.get("MasterUserPassword")) is not None:
         validate_password(password)
     validate_range(params, "BackupRetentionPeriod", RETENTION_DAYS)
@@ -204,7 +204,7 @@ def resolve_cluster_parameter_group(region: RegionState, version: str, name: str
     return str(group["DBClusterParameterGroupName"])
 
 
-def validate_create_instance(engine: str, class_name: str, params: dict[str, Any]) -> None:
+def validate_create_instance(engine: str, class_name: str, params: Document) -> None:
     """Validate the parts of CreateDBInstance that don't depend on the cluster. Raise AwsError."""
     if engine in UNSUPPORTED_ENGINES.split():
         raise unsupported_error(f"A DB instance with engine {engine}")
@@ -225,7 +225,7 @@ def validate_create_instance(engine: str, class_name: str, params: dict[str, Any
     _validate_instance_values(params)
 
 
-def validate_modify_instance(params: dict[str, Any]) -> None:
+def validate_modify_instance(params: Document) -> None:
     """Validate the parts of ModifyDBInstance that don't depend on the instance. Raise AwsError."""
     for name, setting in CLUSTER_LEVEL_MODIFY_PARAMS.items():
         if params.get(name) not in EMPTY_VALUES:
@@ -239,7 +239,7 @@ def validate_modify_instance(params: dict[str, Any]) -> None:
     _validate_instance_values(params)
 
 
-def validate_instance_against_cluster(region: RegionState, cluster: Cluster, params: dict[str, Any]) -> None:
+def validate_instance_against_cluster(region: RegionState, cluster: Cluster, params: Document) -> None:
     """Validate the instance parameters that depend on the cluster. Raise AwsError."""
     version = cluster["EngineVersion"]
     engine = get_engine(cluster)
@@ -310,7 +310,7 @@ def resolve_instance_parameter_group(
     return group["DBParameterGroupName"]
 
 
-def _validate_instance_values(params: dict[str, Any]) -> None:
+def _validate_instance_values(params: Document) -> None:
     validate_range(params, "PromotionTier", PROMOTION_TIERS)
     if (window := params.get("PreferredMaintenanceWindow")) is not None:
         parse_maintenance_window(window)

@@ -12,6 +12,7 @@ from typing import Any
 
 lazy import psycopg
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.data_api.column_types import ColumnType, format_type_name
 from aurora_lab.emulator.controlplane.data_api.errors import unsupported_result_error
 
@@ -21,7 +22,7 @@ TEXT_ARRAY_OID = 1009
 JSON_STRING_OR_SPACE = re.compile(r'("(?:[^"\\]|\\.)*")|\s+')
 FRACTION_PATTERN = re.compile(r"\.(\d+)")
 UTC_OFFSET_PATTERN = re.compile(r"[+-]\d\d(:\d\d){0,2}(?= BC|$)")
-Field = dict[str, Any]
+Field = Document
 Row = list[Field]
 Converter = Callable[[str], Field]
 

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination, invalid_parameter_value
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 lazy from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue, VersionManager
@@ -168,7 +169,7 @@ class Engine(ABC):
         """Return the API's `DBEngineVersionDescription`."""
 
     @abstractmethod
-    def capacity_limits(self, version: str) -> dict[str, Any]:
+    def capacity_limits(self, version: str) -> Document:
         """Return the minimum and maximum ACUs that a version supports."""
 
     def validate_capacity_range(self, version: str, scaling: Mapping[str, float]) -> None:  # noqa: B027 - optional hook

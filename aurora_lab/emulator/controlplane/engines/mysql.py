@@ -4,8 +4,9 @@ import re
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, ClassVar
+from typing import ClassVar
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination, invalid_parameter_value
 from aurora_lab.emulator.controlplane.engines.engine import Engine, SupportDates
 from aurora_lab.emulator.dataplane.layout import read_writer_id
@@ -182,7 +183,7 @@ FROM (
         )
         return f"Aurora MySQL {aurora_version} (compatible with MySQL {compatible})"
 
-    def capacity_limits(self, version: str) -> dict[str, Any]:
+    def capacity_limits(self, version: str) -> Document:
         # A tuple such as (3, 5, 2). From 8.4 on, Aurora uses MySQL's numbers, which are higher.
         aurora_version = parse_version(aurora_version_number(version))
         return {

@@ -3,8 +3,9 @@
 import re
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, ClassVar, Final
+from typing import ClassVar, Final
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.engines.engine import Engine, SupportDates, WaitEventNames
 from aurora_lab.emulator.dataplane.layout import volume_major_version
 from aurora_lab.emulator.runtime.versions import UNLISTED_VERSIONS, parse_version
@@ -108,7 +109,7 @@ where state = 'active' and backend_type in ('client backend', 'parallel worker')
     def version_description(self, version: str) -> str:
         return f"Aurora PostgreSQL (compatible with PostgreSQL {version})"
 
-    def capacity_limits(self, version: str) -> dict[str, Any]:
+    def capacity_limits(self, version: str) -> Document:
         major_number = int(self.major_version(version))
         minor = int(f"{version}.0".split(".")[1])
 

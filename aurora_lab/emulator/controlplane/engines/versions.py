@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from time import monotonic
-from typing import Any
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 from aurora_lab.emulator.runtime.base import Runtime, RuntimeUnavailableError
 from aurora_lab.emulator.runtime.versions import offered_versions
@@ -24,7 +24,7 @@ class ParameterCatalogue:
 
     engine_version: str
     """The full version, such as `17.10`."""
-    settings: list[dict[str, Any]]
+    settings: list[Document]
     """The rows of `pg_settings`. Empty for MySQL, whose parameters are described by a table in the lab."""
 
     @property

@@ -64,7 +64,7 @@ SOURCE_CLUSTER_FIELDS = {
     "StorageEncrypted": "storageEncrypted",
 }
 """Fields that a global database copies from its first cluster, with their names in AWS's error messages."""
-GLOBAL_CLUSTER_FILTERS: dict[str, Callable[[dict[str, Any]], Any]] = {
+GLOBAL_CLUSTER_FILTERS: dict[str, Callable[[Document], Any]] = {
     "region": lambda item: [arn.split(":")[3] for arn in _member_arns(item)],
     # AWS documents only `region`, but accepts this filter, too: Terraform uses it.
     "db-cluster-id": lambda item: [name for arn in _member_arns(item) for name in (arn, arn.split(":")[-1])],
@@ -195,7 +195,7 @@ def _require_unused_identifier(region: RegionState, identifier: str) -> None:
         raise aws_error("GlobalClusterAlreadyExistsFault", f"Global cluster {identifier} already exists")
 
 
-def _resolve_source_cluster(region: RegionState, identifier: str, params: dict[str, Any]) -> Cluster:
+def _resolve_source_cluster(region: RegionState, identifier: str, params: Document) -> Cluster:
     """Return the source cluster of a new global database. Raise AwsError if the request or the cluster is invalid."""
     for parameter, name in SOURCE_CLUSTER_FIELDS.items():
         if params[parameter] is not None:
@@ -208,7 +208,7 @@ def _resolve_source_cluster(region: RegionState, identifier: str, params: dict[s
     return _get_source_cluster(region, identifier)
 
 
-def _validate_standalone_request(region: RegionState, params: dict[str, Any]) -> None:
+def _validate_standalone_request(region: RegionState, params: Document) -> None:
     """Validate a request for an empty global database, and resolve its engine version. Raise InvalidParameterValue."""
     if not params["Engine"]:
         raise invalid_parameter_value(

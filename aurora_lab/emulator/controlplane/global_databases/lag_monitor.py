@@ -9,8 +9,8 @@ Every instance reports the result in `aurora_global_db_status()` and `aurora_glo
 
 from contextlib import suppress
 from time import monotonic
-from typing import Any
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, get_cluster_controller
 from aurora_lab.emulator.controlplane.global_databases.links import get_global_plane
 from aurora_lab.emulator.controlplane.schema.documents import Cluster
@@ -51,12 +51,12 @@ class GlobalLagMonitor:
         with suppress(ClusterError):
             writer_lsn, feedback = get_global_plane(controller).wal_sender_status()
             self._wal_history.record_writer_lsn(writer_lsn)
-            regions: list[dict[str, Any]] = []
-            instances: list[dict[str, Any]] = []
+            regions: list[Document] = []
+            instances: list[Document] = []
             members = member_clusters(controller.region, global_database)
             for region, cluster in members:
                 storage = secondary_storage_server(cluster)
-                row: dict[str, Any] = {
+                row: Document = {
                     "aws_region": region.name,
                     "lsn": writer_lsn,
                     "durable": -1,
@@ -95,9 +95,7 @@ class GlobalLagMonitor:
                 )
             )
 
-    def _secondary_status(
-        self, storage_id: str, feedback: dict[str, tuple[int, float, int]]
-    ) -> dict[str, Any]:
+    def _secondary_status(self, storage_id: str, feedback: dict[str, tuple[int, float, int]]) -> Document:
         durability_lag = 0.0
         if storage_id in feedback:
             lsn, durability_lag, xmin = feedback[storage_id]
@@ -113,9 +111,7 @@ class GlobalLagMonitor:
         }
 
 
-def _record_lag_metrics(
-    region: RegionState, secondary: Cluster, row: dict[str, Any], primary_region: str
-) -> None:
+def _record_lag_metrics(region: RegionState, secondary: Cluster, row: Document, primary_region: str) -> None:
     cluster = {"DBClusterIdentifier": secondary["DBClusterIdentifier"]}
     source = {"SourceRegion": primary_region}
     for name, key in (("AuroraGlobalDBReplicationLag", "durable"), ("AuroraGlobalDBRPOLag", "rpo")):
@@ -123,8 +119,8 @@ def _record_lag_metrics(
 
 
 def _instance_status_rows(
-    controller: ClusterController, cluster: Cluster, region_row: dict[str, Any]
-) -> list[dict[str, Any]]:
+    controller: ClusterController, cluster: Cluster, region_row: Document
+) -> list[Document]:
     rows = []
     for item in controller.instances(cluster):
         measurement = controller.measurements.get(item["DbiResourceId"])

@@ -1,7 +1,5 @@
 """Looks up and formats global databases, and validates and adds their member clusters."""
 
-from typing import Any
-
 from aurora_lab.emulator.controlplane.api.errors import (
     aws_error,
     invalid_parameter_combination,
@@ -55,9 +53,7 @@ def require_global_available(global_database: GlobalDatabase) -> None:
         )
 
 
-def prepare_global_join(
-    region: RegionState, name: str, engine: str, params: dict[str, Any]
-) -> GlobalDatabase:
+def prepare_global_join(region: RegionState, name: str, engine: str, params: Document) -> GlobalDatabase:
     """Return the global database that a new cluster joins. Validate the join, and add inherited settings to `params`.
 
     Don't call this in a transaction. Raise GlobalClusterNotFoundFault, InvalidGlobalClusterStateFault,
@@ -116,7 +112,7 @@ def prepare_global_join(
     return global_database
 
 
-def _reject_primary_only_params(params: dict[str, Any]) -> None:
+def _reject_primary_only_params(params: Document) -> None:
     for parameter, setting in PRIMARY_ONLY_PARAMS.items():
         if params.get(parameter):
             raise invalid_parameter_combination(
@@ -128,7 +124,7 @@ def _reject_primary_only_params(params: dict[str, Any]) -> None:
         )
 
 
-def _reject_gateway(params: dict[str, Any]) -> None:
+def _reject_gateway(params: Document) -> None:
     for parameter in ("WithExpressConfiguration", "EnableInternetAccessGateway"):
         if params.get(parameter):
             raise invalid_parameter_combination(

@@ -107,7 +107,7 @@ class LabApi:
     def _get_live_state(self) -> Callable[[], Document]:
         return LiveView(self._region).snapshot
 
-    def __call__(self, environ: dict[str, Any], start_response: Callable[..., Any]) -> Iterable[bytes]:
+    def __call__(self, environ: Document, start_response: Callable[..., Any]) -> Iterable[bytes]:
         request = read_request_head(environ)
         try:
             status, payload = self._answer(replace(request, body=read_request_body(environ, MAX_BODY_BYTES)))

@@ -3,6 +3,8 @@
 from collections.abc import Mapping
 from typing import Any, Final
 
+from aurora_lab.common.type_aliases import Document
+
 DEFAULT_ACTIONS: Final[Mapping[str, str]] = frozendict(
     {
         "storage-node": "kill",
@@ -35,7 +37,7 @@ _KIND_LABELS = {
 }
 
 
-def build_fault_request(kind: str, name: str, action: str | None, cluster: str | None) -> dict[str, Any]:
+def build_fault_request(kind: str, name: str, action: str | None, cluster: str | None) -> Document:
     """Return the request body for `POST /_lab/fault`."""
     body = {"kind": kind, "name": name, "action": action or DEFAULT_ACTIONS[kind]}
     return body if cluster is None else {**body, "cluster": cluster}

@@ -12,6 +12,7 @@ from datetime import UTC, datetime
 from time import monotonic
 from typing import Any, NamedTuple
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.common.wording import one_line
 from aurora_lab.emulator.controlplane.iam_authentication.token_validation import (
     build_token_audience,
@@ -355,7 +356,7 @@ class ProxyController(ReconcilingComponent):
     def _record_metrics(self, proxy: Proxy) -> None:
         pool = self._get_pool(proxy)
         pool_metrics, pool.metrics = pool.metrics, PoolMetrics()
-        values: dict[str, Any] = {
+        values: Document = {
             "ClientConnections": self.count_clients(proxy),
             "DatabaseConnections": pool.open_count,
             "DatabaseConnectionsCurrentlyBorrowed": pool.borrowed_count,

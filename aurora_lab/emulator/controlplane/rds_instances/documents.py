@@ -61,7 +61,7 @@ STORED_ONLY_PARAMS = ("MaxAllocatedStorage", "PromotionTier")
 def build_rds_instance(
     region: RegionState,
     identifier: str,
-    params: dict[str, Any],
+    params: Document,
     storage_fields: Any,
     source: Instance | None,
 ) -> Instance:
@@ -204,7 +204,7 @@ def next_availability_zone(region: RegionState, subnet_group: str, zone: str) ->
     return next((item for item in zones if item > zone), zones[0])
 
 
-def _inherited_params(source: Instance) -> dict[str, Any]:
+def _inherited_params(source: Instance) -> Document:
     """Return the defaults that a read replica takes from its source (API `CreateDBInstanceReadReplica`)."""
     params = {
         "AutoMinorVersionUpgrade": source["AutoMinorVersionUpgrade"],

@@ -199,7 +199,7 @@ def _merge_pending_values(region: RegionState, instance: Instance, params: Mappi
 
     MaxAllocatedStorage is never pending, so it is set on `instance` directly.
     """
-    pending: dict[str, Any] = {**instance["PendingModifiedValues"]}
+    pending: Document = {**instance["PendingModifiedValues"]}
     pending.pop("MasterUserPassword", None)
     pending |= pick_fields(params, DEFERRED_PARAMS)
     if pending.get("MultiAZ") and replica_source(instance) is not None:

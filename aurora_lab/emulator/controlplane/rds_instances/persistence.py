@@ -1,7 +1,6 @@
 """Stores and updates the documents of RDS instances for the API actions, and checks their status."""
 
 from collections.abc import Callable
-from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error, invalid_parameter_value
 from aurora_lab.emulator.controlplane.clusters.actions import listen_on_port
@@ -28,11 +27,11 @@ from aurora_lab.emulator.controlplane.store import Document
 def store_new_rds_instance(
     region: RegionState,
     identifier: str,
-    params: dict[str, Any],
-    storage_fields: dict[str, Any],
+    params: Document,
+    storage_fields: Document,
     *,
     source: Instance | None = None,
-    restore: dict[str, Any] | None = None,
+    restore: Document | None = None,
 ) -> Document:
     """Store a new instance, which its controller then creates, and return the API response.
 

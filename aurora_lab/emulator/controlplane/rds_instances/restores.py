@@ -57,7 +57,7 @@ class RdsRestoreActions(Actions):
         storage_fields = _resolve_restore_storage(params, snapshot)
         instance_params = _merge_snapshot_params(region, params, snapshot)
         private = snapshot["_lab"]
-        restore: dict[str, Any] = {"snapshot": snapshot["DBSnapshotIdentifier"]}
+        restore: Document = {"snapshot": snapshot["DBSnapshotIdentifier"]}
         if "at" in private:
             restore["until"] = private["at"]  # A copy of an automated snapshot also has WAL past this time.
         if snapshot["SnapshotType"] == "automated":
@@ -114,7 +114,7 @@ class RdsRestoreActions(Actions):
         )
 
 
-def _validate_restore_params(region: RegionState, params: dict[str, Any]) -> None:
+def _validate_restore_params(region: RegionState, params: Document) -> None:
     if params.get("Engine") not in (None, RDS_POSTGRES):
         raise invalid_parameter_combination("Requested DBSnapshot and Engine are incompatible.")
     if params.get("DBName"):
@@ -153,7 +153,7 @@ def _parse_restore_time(region: RegionState, source: Instance, value: datetime |
     return until
 
 
-def _resolve_restore_storage(params: dict[str, Any], snapshot: InstanceSnapshot) -> Any:
+def _resolve_restore_storage(params: Document, snapshot: InstanceSnapshot) -> Any:
     size = params.get("AllocatedStorage")
     if size is not None and size < snapshot["AllocatedStorage"]:
         raise invalid_parameter_combination(
@@ -162,9 +162,7 @@ def _resolve_restore_storage(params: dict[str, Any], snapshot: InstanceSnapshot)
     return storage.resolve_storage(params, snapshot)
 
 
-def _merge_snapshot_params(
-    region: RegionState, params: dict[str, Any], snapshot: InstanceSnapshot
-) -> dict[str, Any]:
+def _merge_snapshot_params(region: RegionState, params: Document, snapshot: InstanceSnapshot) -> Document:
     """Return the request parameters, completed with values from the snapshot.
 
     The parameter group, option group, subnet group and security groups fall back to the defaults (RUG

@@ -6,6 +6,7 @@ from datetime import timedelta
 from time import time
 from typing import Any
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.api.errors import (
     AwsError,
     aws_error,
@@ -159,7 +160,7 @@ def validate_max_allocated_storage(size: int, limit: int | None) -> None:
 
 def _gp3_performance(
     size: int, iops: int | None, throughput: int | None, current: Mapping[str, Any]
-) -> dict[str, Any]:
+) -> Document:
     """Return the IOPS and throughput of a gp3 volume.
 
     A small volume always has the baseline. A striped one has at least its baseline, and keeps higher values that were

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from functools import partial
 from typing import Any
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination
 from aurora_lab.emulator.controlplane.clusters.validation import (
     resolve_instance_parameter_group,
@@ -39,7 +40,7 @@ VALID_PASSWORD_LENGTHS = range(8, 129)
 """The limits of API `CreateDBInstance.MasterUserPassword`. Aurora's maximum length is lower."""
 
 
-def validate_create_params(region: RegionState, params: dict[str, Any]) -> None:
+def validate_create_params(region: RegionState, params: Document) -> None:
     """Raise AwsError for an invalid CreateDBInstance request. Also resolves `params["EngineVersion"]`."""
     if params.get("DBClusterIdentifier"):
         raise invalid_parameter_combination(

@@ -114,7 +114,7 @@ def _get_source(region: RegionState, identifier: str) -> Instance:
     return source
 
 
-def _reject_conflicting_params(engine: str, params: dict[str, Any]) -> None:
+def _reject_conflicting_params(engine: str, params: Document) -> None:
     if engine != AURORA_POSTGRESQL:
         require_aurora_engine(engine)
         raise invalid_parameter_combination(
@@ -133,7 +133,7 @@ def _reject_conflicting_params(engine: str, params: dict[str, Any]) -> None:
             raise invalid_parameter_combination(f"{name} can't be combined with ReplicationSourceIdentifier.")
 
 
-def _inherited_params(region: RegionState, source: Instance, params: dict[str, Any]) -> dict[str, Any]:
+def _inherited_params(region: RegionState, source: Instance, params: Document) -> Document:
     """Return the settings that come from the source. Raise AwsError if the version or encryption doesn't fit it."""
     name = source["DBInstanceIdentifier"]
     source_version = source["EngineVersion"]
@@ -152,7 +152,7 @@ def _inherited_params(region: RegionState, source: Instance, params: dict[str, A
         raise mismatch
     if version != source_version:
         _require_collations(region, source, version)
-    inherited: dict[str, Any] = {
+    inherited: Document = {
         "EngineVersion": version,
         "MasterUsername": source["MasterUsername"],
         "MasterUserPassword": source["_lab"]["master_password"],

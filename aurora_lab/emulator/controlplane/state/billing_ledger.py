@@ -10,7 +10,7 @@ Each entry is written in the transaction that causes it, so it survives a kill o
 converted to lab time when the bill is computed. After a kill, the time until the next start counts as running.
 """
 
-from typing import Any, Final
+from typing import Final
 
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
@@ -51,7 +51,7 @@ class BillingLedger:
                 entry["scales"].append([iso_timestamp(), scale])
                 self._store.put(LEDGER_ENTRY, CLOCK_ENTRY, entry)
 
-    def export(self) -> dict[str, Any]:
+    def export(self) -> Document:
         """Return all entries by kind, with the clock's scales and the current time."""
         entries: dict[str, list[Document]] = {"instance": [], "cluster": [], "snapshot": [], CLOCK_ENTRY: []}
         for entry in self._store.all(LEDGER_ENTRY):

@@ -1,7 +1,8 @@
 """The documents of blue/green deployments, and the restrictions on their clusters."""
 
-from typing import Any, Final, TypedDict
+from typing import Final, TypedDict
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.schema.documents import Cluster, find_cluster
 from aurora_lab.emulator.controlplane.schema.shapes import BlueGreenDeployment
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
@@ -20,7 +21,7 @@ class DeploymentPrivate(TypedDict, total=False):
     """Maps each blue instance's resource id to that of its green instance."""
     suffix: str
     """The suffix of the green resources' names, such as `green-k3x9ab`."""
-    wanted: dict[str, Any]
+    wanted: Document
     """The engine version and parameter groups requested for the green cluster."""
     position: int
     """The blue cluster's LSN up to which the green cluster, which starts as a clone of it, has all data."""
@@ -29,7 +30,7 @@ class DeploymentPrivate(TypedDict, total=False):
     """Fingerprints of the objects that aren't replicated, by database, taken when the deployment began."""
     upgrading: bool
     follows_blue: bool
-    switchover: dict[str, Any]
+    switchover: Document
     """The switchover in progress: its start time, timeout and completed steps."""
     switched: bool
     delete_green: bool

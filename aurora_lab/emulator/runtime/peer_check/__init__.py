@@ -9,11 +9,12 @@ import platform
 import socket
 import subprocess
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 from aurora_lab.common.atomic_write import write_atomically
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.emulator.runtime import package_cache
 
 FOLDER = Path(__file__).parent
@@ -25,7 +26,7 @@ _library_by_program: dict[str, Path] = {}
 
 
 def with_peer_check(
-    program: str, uid: int, environment: Mapping[str, str], popen: Callable[..., subprocess.Popen[Any]]
+    program: str, uid: int, environment: Environment, popen: Callable[..., subprocess.Popen[Any]]
 ) -> dict[str, str] | None:
     """Return an environment in which `program` refuses other users, or None if there is none. Raise OSError.
 
@@ -46,7 +47,7 @@ def _mismatch(library: Path) -> tuple[bool, bool]:
     return sys.platform not in library.name, platform.machine() not in library.name
 
 
-def _preloading(library: Path, environment: Mapping[str, str]) -> dict[str, str]:
+def _preloading(library: Path, environment: Environment) -> dict[str, str]:
     if os.geteuid() == 0:  # The server user may be unable to reach this package.
         copy = package_cache.packages_folder() / library.name
         package_cache.create_parent_folders(copy)
@@ -60,7 +61,7 @@ def _preloading(library: Path, environment: Mapping[str, str]) -> dict[str, str]
     return {**environment, **joined}
 
 
-def _passes_self_test(popen: Callable[..., subprocess.Popen[Any]], environment: Mapping[str, str]) -> bool:
+def _passes_self_test(popen: Callable[..., subprocess.Popen[Any]], environment: Environment) -> bool:
     """Return whether the program admits this process, and refuses a client that no process holds."""
     with (
         socket.create_server(("127.0.0.1", 0)) as listener,

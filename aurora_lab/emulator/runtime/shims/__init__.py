@@ -6,9 +6,9 @@ them. Other systems run without them.
 
 import platform
 import sys
-from collections.abc import Mapping
 from pathlib import Path
 
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.emulator.runtime.package_cache import copy_next_to
 
 FOLDER = Path(__file__).parent
@@ -61,7 +61,7 @@ def install_placeholders(tree: Path, major: int, names: tuple[str, ...]) -> None
                 sibling.with_name(file_name).chmod(0o644)
 
 
-def with_resolver(environment: Mapping[str, str], lib_folder: Path) -> dict[str, str]:
+def with_resolver(environment: Environment, lib_folder: Path) -> dict[str, str]:
     """Return a server's environment with the resolver preloaded, if it is installed."""
     installed = [
         str(file)

@@ -1,10 +1,11 @@
 """The `Codec` interface, and helpers that its implementations share."""
 
 from collections.abc import Sequence
-from typing import Any, Protocol
+from typing import Protocol
 
 lazy from botocore.model import OperationModel, ServiceModel, Shape
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.api.codec.error_responses import truncate_value
 from aurora_lab.emulator.controlplane.api.codec.validation import ParamPath, ParamViolation
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpRequest, HttpResponse
@@ -24,7 +25,7 @@ class Codec(Protocol):
         """Return the operation that a request calls. Raise AwsError if there is none."""
         ...
 
-    def parse_params(self, request: HttpRequest, operation: OperationModel) -> dict[str, Any]:
+    def parse_params(self, request: HttpRequest, operation: OperationModel) -> Document:
         """Return the request's parameters, converted to their types. Raise AwsError or InvalidInputError."""
         ...
 
@@ -36,9 +37,7 @@ class Codec(Protocol):
         """Return the error that reports invalid parameters in this protocol."""
         ...
 
-    def serialize_result(
-        self, output: dict[str, Any], operation: OperationModel, request_id: str
-    ) -> HttpResponse:
+    def serialize_result(self, output: Document, operation: OperationModel, request_id: str) -> HttpResponse:
         """Return the HTTP response for an operation's output."""
 
     def serialize_error(self, error: AwsError, request_id: str) -> HttpResponse:

@@ -9,6 +9,7 @@ from typing import Any, NoReturn
 lazy import cbor2
 lazy from botocore.model import OperationModel, ServiceModel
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.api.codec.base import (
     UNSET_VALUES,
     find_operation,
@@ -194,12 +195,12 @@ class JsonCodec:
             raise AwsError("InvalidAction", f"There is no operation {truncate_value(target)}.")
         return operation
 
-    def parse_params(self, request: HttpRequest, operation: OperationModel) -> dict[str, Any]:
+    def parse_params(self, request: HttpRequest, operation: OperationModel) -> Document:
         """Return the parameters, ignoring those that the model doesn't know."""
         document = self.parse_body(request.body)
         if operation.input_shape is None:
             return {}
-        params: dict[str, Any] = decode_value(operation.input_shape, document)
+        params: Document = decode_value(operation.input_shape, document)
         return params
 
     def unmodelled_params(self, request: HttpRequest, operation: OperationModel) -> list[str]:
@@ -213,9 +214,7 @@ class JsonCodec:
     def validation_error(self, violations: Sequence[ParamViolation], operation: OperationModel) -> AwsError:
         return json_validation_error(violations, operation)
 
-    def serialize_result(
-        self, output: dict[str, Any], operation: OperationModel, request_id: str
-    ) -> HttpResponse:
+    def serialize_result(self, output: Document, operation: OperationModel, request_id: str) -> HttpResponse:
         shape = operation.output_shape
         document = {} if shape is None else encode_value(shape, output)
         headers = {"Content-Type": self.content_type, "x-amzn-RequestId": request_id}
@@ -251,9 +250,7 @@ class CborCodec(JsonCodec):
         except (cbor2.CBORError, RecursionError, ValueError) as error:
             raise AwsError("SerializationException", "The request's body is not valid CBOR.") from error
 
-    def serialize_result(
-        self, output: dict[str, Any], operation: OperationModel, request_id: str
-    ) -> HttpResponse:
+    def serialize_result(self, output: Document, operation: OperationModel, request_id: str) -> HttpResponse:
         shape = operation.output_shape
         document = {} if shape is None else _tag_timestamps(shape, encode_value(shape, output))
         return HttpResponse(200, cbor2.dumps(document), {**CBOR_HEADERS, "x-amzn-RequestId": request_id})

@@ -6,6 +6,7 @@ from typing import Any
 
 lazy from botocore.model import OperationModel, ServiceModel
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.api.codec.base import find_operation, wire_name
 from aurora_lab.emulator.controlplane.api.codec.error_responses import (
     XML_CONTENT_TYPE,
@@ -80,7 +81,7 @@ class QueryCodec:
             )
         return operation
 
-    def parse_params(self, request: HttpRequest, operation: OperationModel) -> dict[str, Any]:
+    def parse_params(self, request: HttpRequest, operation: OperationModel) -> Document:
         """Return the parameters. Fields that the model doesn't know are ignored, as on AWS.
 
         Empty optional fields are ignored, too, in operations that list or create something. So a client that describes
@@ -116,9 +117,7 @@ class QueryCodec:
             return AwsError("MissingParameter", f"The request must contain the parameter {name}")
         return AwsError("InvalidParameterValue", _format_violation(violation, name))
 
-    def serialize_result(
-        self, output: dict[str, Any], operation: OperationModel, request_id: str
-    ) -> HttpResponse:
+    def serialize_result(self, output: Document, operation: OperationModel, request_id: str) -> HttpResponse:
         """Return the output in its XML wrapper, with the request id."""
         name = operation.name
         shape = operation.output_shape
@@ -203,7 +202,7 @@ def _parse_value(shape: Any, node: FieldNode, path: ParamPath) -> Any:
         raise _type_error(shape, node.value, path) from error
 
 
-def _parse_structure(shape: Any, node: FieldNode, path: ParamPath) -> dict[str, Any]:
+def _parse_structure(shape: Any, node: FieldNode, path: ParamPath) -> Document:
     parsed = {}
     for name, member in shape.members.items():
         child = node.children.get(wire_name(member, name))
@@ -228,7 +227,7 @@ def _parse_list(shape: Any, node: FieldNode, path: ParamPath) -> list[Any]:
     return [_parse_value(shape.member, items[index], (*path, index)) for index in sorted(items)]
 
 
-def _parse_map(shape: Any, node: FieldNode, path: ParamPath) -> dict[str, Any]:
+def _parse_map(shape: Any, node: FieldNode, path: ParamPath) -> Document:
     container = node.children.get("entry", FieldNode())
     key_name = wire_name(shape.key, "key")
     value_name = wire_name(shape.value, "value")

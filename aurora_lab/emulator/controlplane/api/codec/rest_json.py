@@ -11,6 +11,7 @@ from urllib.parse import parse_qs, unquote
 
 lazy from botocore.model import OperationModel, ServiceModel
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.api.codec.base import wire_name
 from aurora_lab.emulator.controlplane.api.codec.error_responses import WireProtocol, truncate_value
 from aurora_lab.emulator.controlplane.api.codec.json import (
@@ -96,7 +97,7 @@ class RestJsonCodec(JsonCodec):
                 if match:
                     yield route, match.groupdict()
 
-    def parse_params(self, request: HttpRequest, operation: OperationModel) -> dict[str, Any]:
+    def parse_params(self, request: HttpRequest, operation: OperationModel) -> Document:
         """Collect each parameter from the part of the request that the model specifies."""
         shape: Any = operation.input_shape
         if shape is None:

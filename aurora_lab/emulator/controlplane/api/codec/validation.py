@@ -8,6 +8,8 @@ from typing import Any
 
 lazy from botocore.model import Shape
 
+from aurora_lab.common.type_aliases import Document
+
 ParamPath = tuple[str | int, ...]
 """The member names and 1-based list positions that lead to a nested parameter."""
 MAX_LISTED_ENUM_VALUES = 40
@@ -40,7 +42,7 @@ class InvalidInputError(Exception):
         self.violations = violations
 
 
-def validate_params(params: dict[str, Any], shape: Shape | None) -> None:
+def validate_params(params: Document, shape: Shape | None) -> None:
     """Raise InvalidInputError with all violations, if there are any."""
     if shape is not None and (violations := tuple(find_violations(shape, params, ()))):
         raise InvalidInputError(*violations)
@@ -68,7 +70,7 @@ def find_violations(shape: Any, value: Any, path: ParamPath) -> Iterator[ParamVi
         yield from _check_bounds("range", shape, value, value, path)
 
 
-def _check_structure(shape: Any, value: dict[str, Any], path: ParamPath) -> Iterator[ParamViolation]:
+def _check_structure(shape: Any, value: Document, path: ParamPath) -> Iterator[ParamViolation]:
     if shape.is_document_type:
         return
     if shape.is_tagged_union and len(value) != 1:

@@ -246,7 +246,7 @@ def _load_route_table(backend: Any, record: Document) -> None:
     table._associations = {item["AssociationId"]: item["TargetId"] for item in record["Associations"]}
     for item in record["Routes"]:
         # A route outlives its target, and moto reads only the target's id.
-        targets: dict[str, Any] = {
+        targets: Document = {
             attribute: SimpleNamespace(id=item[field])
             for field, attribute in ROUTE_TARGETS.items()
             if field in item

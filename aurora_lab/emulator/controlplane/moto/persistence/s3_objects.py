@@ -145,7 +145,7 @@ def load_version(backend: Any, record: Document, path: Path) -> Any:
 
 
 def _load_object(backend: Any, record: Document, path: Path) -> Any:
-    owner: dict[str, Any] = {"account_id": backend.account_id, "region_name": backend.region_name}
+    owner: Document = {"account_id": backend.account_id, "region_name": backend.region_name}
     version: Any = models.FakeKey(
         record["Key"], b"", etag=record["ETag"], bucket_name=record["Bucket"], **owner
     )
@@ -164,7 +164,7 @@ def _load_object(backend: Any, record: Document, path: Path) -> Any:
 
 
 def _load_upload(version: Any, record: Document) -> Any:
-    owner: dict[str, Any] = {"account_id": version.account_id, "region_name": version.region_name}
+    owner: Document = {"account_id": version.account_id, "region_name": version.region_name}
     upload: Any = models.FakeMultipart(version.name, version.metadata, **owner)
     upload.id = record["UploadId"]
     upload.completed_part_sizes = record["PartSizes"]

@@ -8,6 +8,8 @@ from collections import OrderedDict
 from collections.abc import Collection
 from typing import Any, Final
 
+from aurora_lab.common.type_aliases import Document
+
 CONTAINERS: Final = (dict, list, set)
 MAX_FOLLOWED_ITEMS = 100
 """A larger container holds bulk data, such as log events. Only its membership is saved, and not each item's state."""
@@ -18,7 +20,7 @@ class UndoLog:
 
     def __init__(self) -> None:
         self._copies: dict[int, tuple[Any, Any]] = {}
-        self._entries: dict[tuple[int, str], tuple[dict[str, Any], Any]] = {}
+        self._entries: dict[tuple[int, str], tuple[Document, Any]] = {}
         self._followed: set[tuple[int, int]] = set()
 
     def save_backend(self, backend: Any, names: Collection[str] = ()) -> None:
@@ -68,7 +70,7 @@ class UndoLog:
         if id(container) not in self._copies:
             self._copies[id(container)] = (container, _base_type(container)(container))
 
-    def save_entry(self, index: dict[str, Any], name: str) -> None:
+    def save_entry(self, index: Document, name: str) -> None:
         """Save one entry of a dictionary that is too large to copy, or the fact that it is missing."""
         self._entries.setdefault((id(index), name), (index, index.get(name)))
         self.save_model(index.get(name))
