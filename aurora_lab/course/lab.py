@@ -14,6 +14,7 @@ from itertools import dropwhile
 from pathlib import Path
 from typing import Any
 
+from aurora_lab.common.disk import is_disk_full_error
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.checking.checker import (
@@ -91,6 +92,7 @@ lazy from aurora_lab.models.price_book import PriceBookError, price_book
 
 CHECK_MODE_ENV_VAR = "AURORA_LAB_CHECKS"
 """If set to `raise`, a failed check raises an exception, for tools such as nbgrader that detect only exceptions."""
+DISK_FULL_TITLE = "The disk is full, so the lab can't save this. Free some space, and run the cell again."
 LabMethod = Callable[..., Any]
 CONSOLE_PAGES = ("databases", "map", "query", "snapshots", "parameter-groups", "events", "code")
 
@@ -127,7 +129,8 @@ def _card_instead_of_error(method: LabMethod) -> LabMethod:
         ) as error:
             card = Card(Status.FAIL, str(error))
         except OSError as error:
-            card = Card(Status.FAIL, f"The lab can't read or write its files: {error}")
+            problem = f"The lab can't read or write its files: {error}"
+            card = Card(Status.FAIL, DISK_FULL_TITLE if is_disk_full_error(error) else problem)
         if getattr(card, "status", None) is Status.FAIL and os.environ.get(CHECK_MODE_ENV_VAR) == "raise":
             raise CheckFailedError(f"\n{card!r}")
         return card

@@ -499,6 +499,12 @@ def test_checker_errors_become_failed_cards(notebook: FakeNotebook, error: Excep
         assert not card.passed
 
 
+@pytest.mark.parametrize(("code", "text"), [(28, "Free some space"), (13, "[Errno 13] refused")])
+def test_only_a_full_disk_gets_the_advice_to_free_space(notebook: FakeNotebook, code: int, text: str) -> None:
+    notebook.checker.error = OSError(code, "refused")
+    assert text in notebook.lab.check("99.1").title
+
+
 def test_map_without_region_suggests_start_command(notebook: FakeNotebook) -> None:
     assert "aurora-lab start" in repr(notebook.lab.map())
 
