@@ -40,6 +40,7 @@ BENCHMARKS: dict[str, Callable[[BenchRegion], Iterable[ResultRow]]] = {
     "open": learner.measure_first_cell,
     "check": learner.measure_check_and_correction,
     "points": learner.measure_points,
+    "path": learner.measure_first_path,
     "start": overhead.measure_startup,
     "cluster": overhead.measure_cluster_creation,
     "memory": overhead.measure_memory,

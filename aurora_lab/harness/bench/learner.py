@@ -1,4 +1,4 @@
-"""Measures what a learner waits for in JupyterLab: the first cell, a check, a correction, and Points."""
+"""Measures what a learner waits for: the first cell, a check, a correction, Points, and the first path."""
 
 import os
 import subprocess
@@ -18,6 +18,8 @@ from aurora_lab.common.timeouts import wait_or_raise
 from aurora_lab.course.display.cards import Status
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.lesson_source import is_optional_heading
+from aurora_lab.course.kernel.rerun.lesson_cells import SECTION_HEADING
 from aurora_lab.course.places import find_places
 from aurora_lab.emulator.client import client
 from aurora_lab.grader.fresh_region import GRADING_SCALE
@@ -31,6 +33,8 @@ CORRECTIONS = {"00.3": ("other-class", "acts"), "00.5": ("the-host", "only reads
 """For each exercise, the mistake to correct and a label for its answer. Correcting 00.3 removes an instance."""
 POINTS_LESSON = "05"
 """The longest lesson of the first path."""
+FIRST_PATH = ("00", "01", "02", "03", "05")
+SLOWEST_CELLS = 8
 CHECK_ROUNDS = 15
 TIMEOUT_SECONDS = 300.0
 LAB_COMMAND = (*PYTHON_COMMAND, "-m", "aurora_lab.cli")
@@ -101,9 +105,32 @@ def measure_points(bench: BenchRegion) -> Iterator[ResultRow]:
     yield ResultRow(label, seconds, "s", run_all, "its cells in an open notebook", at_most=1.25)
 
 
-def _read_solved_cells(lesson: str) -> list[Any]:
-    cells = notebooks.read(find_places().solved_notebook_path(lesson)).cells
-    return [cell for cell in cells if cell.cell_type == "code"]
+def measure_first_path(bench: BenchRegion) -> Iterator[ResultRow]:
+    """Time the first path's core cells in an open notebook, and its whole notebooks under `grade`."""
+    seconds = {}
+    for lesson in FIRST_PATH:
+        with _open_notebook(bench.home, _open_command(lesson), lesson) as run_cell:
+            for cell in _read_solved_cells(lesson, core_only=True):
+                seconds[f"lesson {lesson}, {cell.id}"] = time_call(run_cell, cell.source, cell.id)
+    solved = map(find_places().solved_notebook_path, FIRST_PATH)
+    grade = [*LAB_COMMAND, "grade", "--need=100%", "--jobs=1", "--runtime=embedded", *solved]
+    graded = time_call(partial(subprocess.run, grade, check=True, capture_output=True, cwd=bench.home.folder))
+    label = "the first path under `grade`, with its optional sections"
+    yield ResultRow(
+        label, graded, "s", sum(seconds.values()), "its core cells in an open notebook", at_most=1.5
+    )
+    for name in sorted(seconds, key=seconds.__getitem__, reverse=True)[:SLOWEST_CELLS]:
+        yield ResultRow(name, seconds[name], "s")
+
+
+def _read_solved_cells(lesson: str, *, core_only: bool = False) -> list[Any]:
+    cells, section = [], ""
+    for cell in notebooks.read(find_places().solved_notebook_path(lesson)).cells:
+        if cell.cell_type != "code":
+            section = [section, *SECTION_HEADING.findall(cell.source)][-1]
+        elif not (core_only and is_optional_heading(section)):
+            cells.append(cell)
+    return cells
 
 
 def _open_command(lesson: str) -> list[str]:

@@ -28,7 +28,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 SMALL_SIZES = {
     backups: {"ROWS": 1000, "LARGE_ROWS": 2000, "DISK_STABLE_SECONDS": 0.5},
     classroom: {"CLASS_SIZES": (3,), "CHECK_SECONDS": 2},
-    learner: {"POINTS_LESSON": "00"},
+    learner: {"POINTS_LESSON": "00", "FIRST_PATH": ["00"]},
     overhead: {
         "PAUSE_SECONDS": 0,
         "BECOME_IDLE_SECONDS": 0,
