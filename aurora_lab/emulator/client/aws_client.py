@@ -36,7 +36,8 @@ def main(socket_path: str, aws_path: str) -> None:
 def _has_startup_settings() -> bool:
     """Return whether there are settings that Python or the AWS CLI reads only at startup."""
     prefixes = ("PYTHON", "BOTO", "AWS_DATA_PATH", "AWS_NEW_")
-    if any(name.startswith(prefixes) and name != "PYTHONDONTWRITEBYTECODE" for name in os.environ):
+    handled = ("PYTHONDONTWRITEBYTECODE", "PYTHONUNBUFFERED")
+    if any(name.startswith(prefixes) and name not in handled for name in os.environ):
         return True
     return any(os.path.exists(os.path.expanduser(f"~/.aws/{name}")) for name in ("cli/alias", "models"))
 

@@ -95,6 +95,7 @@ def call(folder: Path, *arguments: str, **variables: str) -> subprocess.Complete
 @needs_server
 def test_call_runs_with_everything_that_a_process_inherits_from_its_caller(folder):
     variables = {"NOTE": "a=b c", "TZ": "LAB-3", "TMPDIR": str(folder), "PYTHONDONTWRITEBYTECODE": "1"}
+    variables["PYTHONUNBUFFERED"] = "1"
     result = call(folder, "rds", "", "two words", LC_ALL="C", **variables, **USUAL_CONFIG)
     assert (result.returncode, result.stderr) == (7, "no newline")
     assert json.loads(result.stdout) == {
