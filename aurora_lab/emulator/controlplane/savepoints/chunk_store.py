@@ -11,10 +11,12 @@ import stat
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
+from functools import lru_cache
 from pathlib import Path
 from typing import NamedTuple
 
 CHUNK_BYTES = 2 << 20
+LARGE_BYTES = 1 << 17
 RACY_NANOSECONDS = 50_000_000
 """A file that is newer than this may change again within the resolution of its modification time."""
 SKIPPED_NAMES = (".new-", ".pid")
@@ -67,6 +69,10 @@ class ChunkStore:
         """Copy the folders. Files that change meanwhile are inconsistent, so compare two captures. Raises OSError."""
         manifest = {}
         contents = {}
+        # `read` would allocate a whole chunk for each small file.
+        buffer = memoryview(bytearray(CHUNK_BYTES))
+        # The storage nodes have the same WAL, and recognizing a chunk is much cheaper than its digest.
+        digest_large = lru_cache(maxsize=16)(_digest)
         for path, status in _walk(roots):
             if any(part in os.path.basename(path) for part in SKIPPED_NAMES):  # noqa: PTH119
                 continue
@@ -75,7 +81,9 @@ class ChunkStore:
             try:
                 if stat.S_ISREG(status.st_mode):
                     is_settled = time.time_ns() - status.st_mtime_ns > RACY_NANOSECONDS
-                    content = self._content_by_version.get(version) or self._store_file(path)
+                    content = self._content_by_version.get(version) or self._store_file(
+                        path, buffer, digest_large
+                    )
                     if is_settled:
                         contents[version] = self._content_by_version[version] = content
                 elif stat.S_ISLNK(status.st_mode):
@@ -98,7 +106,7 @@ class ChunkStore:
             version = _file_version(path.stat()) if path.is_file() else None
             if version and version == self._intact.get(digest):
                 continue
-            if not version or hashlib.sha256(path.read_bytes()).hexdigest() != digest:
+            if not version or _digest(path.read_bytes()) != digest:
                 path.unlink(missing_ok=True)
                 self._stored.pop(digest, None)
                 self._content_by_version = {}
@@ -159,11 +167,12 @@ class ChunkStore:
     def _relative(self, path: str) -> str:
         return path.removeprefix(f"{self._root}{os.sep}")
 
-    def _store_file(self, path: str) -> str:
+    def _store_file(self, path: str, buffer: memoryview, digest_large: Callable[[bytes], str]) -> str:
         digests = []
         with open(path, "rb", buffering=0) as file:  # noqa: PTH123 - thousands of files, and Path is slow
-            while chunk := file.read(CHUNK_BYTES):
-                digests.append(digest := hashlib.sha256(chunk).hexdigest())
+            while size := file.readinto(buffer):
+                chunk = buffer[:size].tobytes()
+                digests.append(digest := digest_large(chunk) if size > LARGE_BYTES else _digest(chunk))
                 if digest not in self._stored:
                     self.reserve(len(chunk))
                     # Register it first, so that an incomplete one is removed as unused.
@@ -192,6 +201,10 @@ class ChunkStore:
 
 def measure(roots: Iterable[Path]) -> int:
     return sum(status.st_size for _, status in _walk(roots))
+
+
+def _digest(chunk: bytes) -> str:
+    return hashlib.sha256(chunk).hexdigest()
 
 
 def _file_version(status: os.stat_result) -> tuple[int, ...]:
