@@ -23,6 +23,7 @@ lazy import pymysql
 
 from aurora_lab.common.home import TOKEN_HEADER, Home, RegionInfo
 from aurora_lab.common.json_text import parse_json_object
+from aurora_lab.common.loopback_http import LOOPBACK
 from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.display.rows import Row
 from aurora_lab.emulator.client.boto_client import create_region_client
@@ -42,7 +43,6 @@ LAZY_SERVICES = ("cloudwatch", "ec2", "kms")
 """The region loads these on first use."""
 DNS_TTL_SECONDS = 5.0
 """The TTL in AWS's zones (FACTS 3.16). The lab clock makes it shorter."""
-_NO_PROXY_OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 _INVALID_NAME_CODES = ("InvalidParameterValue", "ValidationError", "ValidationException")
 ER_ACCESS_DENIED_ERROR = 1045
 """MySQL's error number for a wrong password."""
@@ -478,7 +478,7 @@ class RegionView:
             headers={TOKEN_HEADER: self.info.token, "Content-Type": "application/json"},
         )
         try:
-            with _NO_PROXY_OPENER.open(request, timeout=REQUEST_TIMEOUT_SECONDS) as response:
+            with LOOPBACK.open(request, timeout=REQUEST_TIMEOUT_SECONDS) as response:
                 return dict(json.load(response))
         except urllib.error.HTTPError as error:
             with error:

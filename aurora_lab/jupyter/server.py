@@ -34,6 +34,7 @@ from aurora_lab.emulator.controlplane.release import release_version
 from aurora_lab.jupyter import page_plugins
 from aurora_lab.jupyter.reverse_proxy import ReverseProxy
 from aurora_lab.jupyter.terminal import terminal_command, write_startup_files
+lazy from aurora_lab.common.loopback_http import LOOPBACK
 
 KERNEL_CONFIG = Path(__file__).parents[1] / "course" / "kernel" / "ipython_kernel_config.json"
 FIRST_PORT = 8888
@@ -205,9 +206,8 @@ class JupyterSession:
             None if body is None else json.dumps(body).encode(),
             {"Authorization": f"token {self.get_or_create_token()}", "Content-Type": "application/json"},
         )
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         try:
-            with opener.open(request, timeout=timeout) as response:
+            with LOOPBACK.open(request, timeout=timeout) as response:
                 return json.load(response)
         except urllib.error.HTTPError as error:
             error.close()

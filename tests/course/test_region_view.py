@@ -45,7 +45,7 @@ def lab_api(monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
             raise api.response
         return io.StringIO(json.dumps(api.response))
 
-    monkeypatch.setattr(region_view._NO_PROXY_OPENER, "open", respond)
+    monkeypatch.setattr(region_view.LOOPBACK, "open", respond)
     return api
 
 

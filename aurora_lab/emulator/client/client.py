@@ -31,6 +31,7 @@ from aurora_lab.emulator.controlplane.release import region_code_digest
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
 from aurora_lab.emulator.runtime.processes import is_alive
 from aurora_lab.emulator.runtime.progress_bar import download_heartbeat
+lazy from aurora_lab.common.loopback_http import LOOPBACK
 
 DAEMON_MODULE = "aurora_lab.emulator.controlplane.daemon"
 START_STALL_SECONDS = 180.0
@@ -278,10 +279,8 @@ def _send_request(info: RegionInfo, route: str, body: Document | None, seconds: 
         data=None if body is None else json.dumps(body).encode(),
         headers={TOKEN_HEADER: info.token or info.fault_key, "Content-Type": "application/json"},
     )
-    # Bypass the learner's HTTP proxy, because this request is local.
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     try:
-        with opener.open(request, timeout=seconds) as response:
+        with LOOPBACK.open(request, timeout=seconds) as response:
             return json.load(response)
     except urllib.error.HTTPError as error:
         with error:
