@@ -327,7 +327,16 @@ def test_failed_or_interrupted_injection_keeps_results_of_other_incidents(
     monkeypatch.setattr(command, "INCIDENTS", (timing_out, cut, interrupted))
     monkeypatch.setattr(random.Random, "sample", lambda _self, items, _count: items)
     junit = tmp_path / "drill.xml"
-    options = ["--json", "--strikes=1", f"--junit={junit}", "--", sys.executable, "-c", RECONNECTS]
+    options = [
+        "--json",
+        "--strikes=1",
+        "--no-strict",
+        f"--junit={junit}",
+        "--",
+        sys.executable,
+        "-c",
+        RECONNECTS,
+    ]
     result = CliRunner().invoke(command.drill_command, options)
     assert result.exit_code != 0
     json_report = json.loads(result.stdout)
