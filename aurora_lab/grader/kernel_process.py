@@ -33,7 +33,7 @@ def preload() -> None:
 def main(arguments: list[str]) -> None:
     """Run the kernel until it exits."""
     connection_file, aws_socket = arguments
-    if os.fork() == 0:
+    if sys.platform == "linux" and os.fork() == 0:
         os.setsid()
         aws_server.serve(aws_server.listen(Path(aws_socket)))
         os._exit(0)

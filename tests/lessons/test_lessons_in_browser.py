@@ -106,7 +106,8 @@ def test_result_is_covered_until_its_experiment_has_run_or_it_is_clicked():
     with open_as_learner("03") as learner:
         cells = learner.core_cells()
         early, late = (
-            learner.page.locator("p", has_text=text) for text in ("The cluster is healthy, but", "The delay is called")
+            learner.page.locator("p", has_text=text)
+            for text in ("The cluster is healthy, but", "The delay is called")
         )
         expect(late).to_be_hidden()
         (cover,) = (cell for cell in cells if "The delay is called" in cell.source)

@@ -30,6 +30,8 @@ class QuickAws:
                 self._folder = self._folder or TemporaryDirectory(prefix=temp_prefix("aws"))
                 folder = Path(self._folder.name)
                 aws_server.install_client(folder, folder / "socket", lab_cli)
+                if not os.access(folder / "aws", os.X_OK):  # as on a file system with `noexec`
+                    return
                 insert_into_path(os.environ, str(folder), before=str(lab_cli.parent))
             if self._folder and (self._server is None or self._server.poll() is not None):
                 with aws_server.listen(Path(self._folder.name, "socket")) as listener:

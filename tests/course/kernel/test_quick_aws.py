@@ -34,6 +34,7 @@ def hook(monkeypatch, tmp_path):
     if hook._server:
         hook._server.kill()
         hook._server.wait()
+    if hook._folder:
         hook._folder.cleanup()
 
 
@@ -66,6 +67,13 @@ def test_learners_own_aws_cli_is_left_alone(hook, tmp_path):
     own.touch(0o755)
     hook.pre_run_cell(CELL)
     assert (shutil.which("aws"), hook._server) == (str(own), None)
+
+
+def test_nothing_changes_where_the_client_cannot_be_installed(hook, monkeypatch):
+    path = os.environ["PATH"]
+    monkeypatch.setattr(sys, "executable", f"{Path(sys.executable).parent}/my python")
+    hook.pre_run_cell(CELL)
+    assert (os.environ["PATH"], hook._server) == (path, None)
 
 
 def test_server_exits_after_its_kernel_is_killed(tmp_path):
