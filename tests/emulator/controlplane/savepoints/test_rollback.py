@@ -2,7 +2,7 @@
 
 import json
 import shutil
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 from unittest.mock import Mock, call
 
@@ -141,11 +141,11 @@ def test_evidence_of_the_undone_cell_is_discarded(lab):
         west.store.add_event(iso_timestamp(at), {"SourceIdentifier": name, "SourceType": "db-cluster"})
         west.metrics.record("CPU", 1, "Percent", {"Name": name}, at=at)
 
-    leave_evidence("shop", datetime(2020, 1, 1, tzinfo=UTC))
+    leave_evidence("shop", datetime.now(UTC) - timedelta(days=1))
     with lab.cell():
         west.add_cluster("undone")
     for name in ("shop", "undone", "own"):
-        leave_evidence(name, datetime(2100, 1, 1, tzinfo=UTC))
+        leave_evidence(name, datetime.now(UTC) + timedelta(days=1))
     lab.undo()
     assert [event["SourceIdentifier"] for event in west.store.events()] == ["shop", "own"]
     assert [len(west.metrics.recent_samples("CPU", Name=name)) for name in ("shop", "undone", "own")] == [
