@@ -95,7 +95,7 @@ def bench_command(
 ) -> None:
     """Benchmark the lab on this machine, and compare most results with a baseline.
 
-    This uses temporary regions, and takes up to 15 minutes. `bench grade` compares our grader with nbgrader and otter
+    This uses temporary regions, and takes up to 20 minutes. `bench grade` compares our grader with nbgrader and otter
     on a lesson's submissions, and takes longer.
     """
     if what == "grade":
