@@ -17,6 +17,12 @@ START = datetime.now(UTC).replace(second=0, microsecond=0) - timedelta(minutes=1
 TIMES = {"StartTime": START, "EndTime": START + timedelta(minutes=5)}
 
 
+@pytest.fixture(autouse=True)
+def ten_minutes_after_start(time_machine):
+    """What CloudWatch returns depends on a sample's age, and a test can run an hour after its file was imported."""
+    time_machine.move_to(START + timedelta(minutes=10))
+
+
 def at(seconds):
     return START + timedelta(seconds=seconds)
 
