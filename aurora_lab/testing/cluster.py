@@ -78,7 +78,6 @@ class ProgramCluster:
     """A client for the DB cluster of a program under test. Any method may raise `client.RegionError`."""
 
     engine = POSTGRESQL
-    _fixed_roles: tuple[str, list[str]] | None = None
 
     def __init__(self, home: Home, name: str, login: Login) -> None:
         self.home = home
@@ -169,20 +168,11 @@ class ProgramCluster:
 
     def writer_and_readers(self) -> tuple[str, list[str]]:
         """Return the identifier of the writer and the sorted identifiers of the readers."""
-        if self._fixed_roles:
-            return self._fixed_roles
-        instances = self.status()["instances"]
-        writer = next(instance["id"] for instance in instances if instance["role"] == "writer")
-        return writer, sorted(instance["id"] for instance in instances if instance["id"] != writer)
-
-    @contextmanager
-    def fixed_roles(self) -> Iterator[None]:
-        """Look up the roles only once for a block without a failover. The status measures every server, and is slow."""
-        self._fixed_roles = self.writer_and_readers()
-        try:
-            yield
-        finally:
-            self._fixed_roles = None
+        # The status would measure every server.
+        if (roles := client.call_lab_api(self.home, "roles").get(self.name)) is None:
+            raise ClusterNotFoundError(f"There is no cluster {self.name}.")
+        writer = next(name for name, is_reader in roles.items() if not is_reader)
+        return writer, sorted(roles.keys() - {writer})
 
     def has_used_other_endpoint(self) -> bool:
         """Return whether the region's recent connections include one to anything but the writer endpoint."""

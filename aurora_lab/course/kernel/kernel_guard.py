@@ -18,6 +18,8 @@ import sys
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import cache
+from importlib import import_module
+from operator import not_
 from pathlib import Path
 from typing import Any
 
@@ -59,7 +61,8 @@ def load_ipython_extension(shell: Any) -> None:
             _explain_errors(shell)
         if is_isolated and not is_lost:  # Otherwise, a later cell may show where the file is.
             shell.events.unregister("pre_run_cell", before_cell)
-            if (runner := _start_cell_runner(shell)) is not None:
+            if (lesson := _read_lesson(shell)) is not None:
+                runner = CellRunner(shell, Home(default_home()), *lesson)
                 shell.events.register("pre_run_cell", runner.before_cell)
                 runner.before_cell(info)
 
@@ -76,6 +79,9 @@ def load_ipython_extension(shell: Any) -> None:
     skip_console_calls.has_side_effects = True  # type: ignore[attr-defined]
     shell.input_transformers_cleanup.insert(0, skip_console_calls)
     shell.events.register("pre_run_cell", before_cell)
+    # The first cell's imports take a second, which can pass while the learner reads.
+    if _read_lesson(shell):
+        import_module("aurora_lab.course.kernel.rerun.runner")
 
 
 def find_cell_runner(shell: Any) -> Any:
@@ -101,12 +107,13 @@ def _explain_errors(shell: Any) -> None:
         )
 
 
-def _start_cell_runner(shell: Any) -> Any:
-    """Return a new `CellRunner`, or None if no person is running a lesson in this kernel."""
+def _read_lesson(shell: Any) -> tuple[LessonCells, Lesson] | None:
+    """Return the notebook's cells and checks, or None if no person is running a lesson in this kernel."""
     name = find_notebook_name(shell.user_ns)
     path = next((path for path in possible_paths(name) if is_lesson_notebook(path)), None)
     if path is None or not hasattr(shell, "get_parent"):
         return None
+    _search_working_folder_last()
     try:
         cells = LessonCells(path.absolute())
     except OSError, ValueError:
@@ -115,7 +122,7 @@ def _start_cell_runner(shell: Any) -> Any:
     lesson = Lesson(cells.lesson)
     with suppress(CourseError):  # `lab.check` says what is wrong with the checks.
         lesson = load_lesson(find_places().checks_path(cells.lesson))
-    return CellRunner(shell, Home(default_home()), cells, lesson)
+    return cells, lesson
 
 
 def _is_running_lesson(shell: Any, source: str) -> bool:
@@ -170,11 +177,13 @@ def _read_lesson_cells(path: Path) -> list[str]:
     return sources if marked or any(map(CHECK_CALL.search, sources)) else []
 
 
+def _search_working_folder_last() -> None:
+    """A learner's boto3.py or psycopg.py next to the notebook would shadow the real module."""
+    sys.path.sort(key=not_)
+
+
 def _isolate_kernel(shell: Any) -> None:
-    # A learner's boto3.py or psycopg.py next to the notebook would shadow the real module.
-    if "" in sys.path:
-        sys.path.remove("")
-        sys.path.append("")
+    _search_working_folder_last()
     disconnect_from_account(os.environ)
     # A startup file may have created a client under a name that lessons also use, such as `rds`.
     for name in list(_non_lab_client_names(shell.user_ns.items())):

@@ -186,8 +186,11 @@ class LabHelpers:
                 longest = max(longest, time.monotonic() - waiting_since)
                 waiting_since = time.monotonic()
                 timeout = StallTimeout(patience)
-                # An incident may take seconds to have an effect, so send orders more slowly meanwhile.
-                time.sleep(0.1 if incident_thread and incident_thread.is_alive() else 0.01)
+                # An incident may take seconds to have an effect, and an API call returns before it has.
+                if incident_thread and incident_thread.is_alive():
+                    time.sleep(0.1)
+                elif incident_thread and half_way:
+                    time.sleep(0.01)
         shop = host.partition(".")[0]
         print_line(f"{shop}: orders {first} to {last} are confirmed. The longest wait was {longest:.1f} s.")
         return round(longest, 1)

@@ -36,8 +36,9 @@ def main(socket_path: str, aws_path: str) -> None:
 def _has_startup_settings() -> bool:
     """Return whether there are settings that Python or the AWS CLI reads only at startup."""
     prefixes = ("PYTHON", "BOTO", "AWS_DATA_PATH", "AWS_NEW_")
-    handled = ("PYTHONDONTWRITEBYTECODE", "PYTHONUNBUFFERED")
-    if any(name.startswith(prefixes) and name not in handled for name in os.environ):
+    # The last four are set by VS Code's terminal and by Python's Docker image, and don't concern a script.
+    handled = "PYTHONDONTWRITEBYTECODE PYTHONUNBUFFERED PYTHONSTARTUP PYTHON_BASIC_REPL PYTHON_VERSION PYTHON_SHA256"
+    if any(name.startswith(prefixes) and name not in handled.split() for name in os.environ):
         return True
     return any(os.path.exists(os.path.expanduser(f"~/.aws/{name}")) for name in ("cli/alias", "models"))
 

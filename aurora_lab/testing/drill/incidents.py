@@ -81,8 +81,7 @@ class IncidentContext:
     def during_commit(self) -> Iterator[None]:
         """The context in which to inject the fault. It needs `loses_acks` or `loses_commit` to act."""
         if self.loses_commit and self.target:
-            with self.cluster.fixed_roles():
-                self.interrupted, self.interrupted_at = self.recorder.interrupt_transaction(self.target)
+            self.interrupted, self.interrupted_at = self.recorder.interrupt_transaction(self.target)
         seconds = TRANSACTION_WAIT_SECONDS + self.write_interval
         # Aiming takes time, and the next commit of a program with one kind of transaction is the right one.
         target = self.target if self.target and (self.target.skip or len(self.target.all_kinds) > 1) else None

@@ -130,12 +130,11 @@ class FaultMeter:
             end = next((at for at in probe.success_times if at > end), end)
         outcome.downtime = probe.longest_downtime(begin, end)
         self._recovered_at = recovered_at or end
-        with self._cluster.fixed_roles():
-            self._analyzer.analyze(outcome, context, baseline_start, recovered_at, end)
-            # Undoing a fault can break connections, and a lesson's history must keep its faults apart.
-            if not (outcome.waiting or incident.is_permanent or self._options.history_table):
-                self._supervisor.calm = self._find_early_calm(outcome) or undone
-            self._confirm_stopped_work(outcome)
+        self._analyzer.analyze(outcome, context, baseline_start, recovered_at, end)
+        # Undoing a fault can break connections, and a lesson's history must keep its faults apart.
+        if not (outcome.waiting or incident.is_permanent or self._options.history_table):
+            self._supervisor.calm = self._find_early_calm(outcome) or undone
+        self._confirm_stopped_work(outcome)
         return outcome
 
     def _prepare_fault(self, incident: Incident, number: int) -> tuple[Outcome, IncidentContext, float]:
@@ -144,11 +143,10 @@ class FaultMeter:
         baseline_start = max(calm_start, time.time() - BASELINE_SECONDS * max(1.0, 2 * write_interval))
         outcome = self._create_outcome(incident, number, write_interval)
         self._invariants.before_fault(outcome)
-        with self._cluster.fixed_roles():
-            if not number:
-                self._observe_reads()
-            self._recorder.prepare_for_fault()
-            return outcome, self._create_context(incident, number, calm_start, write_interval), baseline_start
+        if not number:
+            self._observe_reads()
+        self._recorder.prepare_for_fault()
+        return outcome, self._create_context(incident, number, calm_start, write_interval), baseline_start
 
     def _create_outcome(self, incident: Incident, number: int, write_interval: float) -> Outcome:
         return Outcome(
@@ -259,8 +257,7 @@ class FaultMeter:
         """Record the parts of a program that haven't recovered. `times` are those of baseline, fault and recovery."""
         # A worker that exited at its first refusal is gone by now, so later refusals come from a live worker.
         count_latest_refusals = None if outcome.hangs_connections else self._recorder.start_refusal_counter()
-        with self._cluster.fixed_roles():
-            outcome.silent = self._find_unwritten_tables(*times, allowed_delay)
+        outcome.silent = self._find_unwritten_tables(*times, allowed_delay)
         outcome.refusals_continue = count_latest_refusals is not None and count_latest_refusals()[0] > 0
         if self._read_tables and not outcome.silent:
             outcome.unread = self._read_monitor.find_unread_tables(

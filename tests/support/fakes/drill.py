@@ -63,7 +63,6 @@ class World(FakeClock):
 
     engine = POSTGRESQL
     port = 5432
-    fixed_roles = nullcontext
     epoch = 0.0
 
     def __init__(self, patch, workers):

@@ -103,6 +103,10 @@ class StubLabApi:
         self.answers: dict[str, Any] = {
             "status": lambda: self.status | {"clusters": self.clusters, "databases": self.databases},
             "clock": lambda: {"scale": self.status["scale"]},
+            "roles": lambda: {
+                cluster["id"]: {item["id"]: item["role"] == "reader" for item in cluster["instances"]}
+                for cluster in self.answers["status"]()["clusters"]
+            },
         }
         """By route: a response, an exception, or a function of the body's fields that returns either."""
         self.calls: list[Any] = [] if calls is None else calls

@@ -301,7 +301,7 @@ class History:
         has_lost_session = not active.sessions <= sessions
         run.closes_sessions = has_lost_session or not all(map(kernel_state.is_open, active.connections))
         run.clients = state.encode_clients()
-        run.connected_since = self._find_connected_since(active, state)
+        run.connected_since = self._find_connected_since(active, state, sessions)
         run.clock_scale = client.fetch_clock_scale(self._home)
         scenarios = kernel_state.find_scenarios(namespace)
         run.workload_tables = sorted({table for scenario in scenarios for table in scenario._workload_tables})
@@ -328,12 +328,12 @@ class History:
         write_journal(self._home, self._cells.lesson, runs := [*before, run, *later])
         return runs
 
-    def _find_connected_since(self, active: ActiveRun, state: KernelState) -> str:
+    def _find_connected_since(self, active: ActiveRun, state: KernelState, sessions: set[int]) -> str:
         """Return when the cell began that has to run again to reopen the kernel's connections, or "" if none has."""
         run = active.run  # It still has the previous run's value.
         if kernel_state.can_restart_clients(self._shell.user_ns):
             return ""
-        if not self.is_connected():
+        if not (self.is_connected() if state.clients else sessions):
             return run.connected_since if self._has_lost_connections(run) else ""
         was_connected = active.sessions or any(active.state.clients.values())
         has_new_clients = any(

@@ -44,6 +44,7 @@ from aurora_lab.emulator.controlplane.lab_api.lookups import LabError, require_i
 from aurora_lab.emulator.controlplane.lab_api.status import (
     DirectMetrics,
     explain_blocked_instances,
+    list_roles,
     summarize_clusters,
     summarize_rds_instances,
 )
@@ -152,6 +153,7 @@ class LabApi:
         if request.method == "GET":
             get_routes: dict[str, Callable[[], Any]] = {
                 "status": self.status,
+                "roles": lambda: list_roles(region),
                 "clock": lambda: {"scale": region.clock.scale, "pid": os.getpid()},
                 # Served here because guests can't read files in the home.
                 region.home.ca_file.name: region.home.ca_file.read_bytes,

@@ -110,6 +110,17 @@ def explain_blocked_instances(region: RegionState) -> dict[str, str]:
     return explanations
 
 
+def list_roles(region: RegionState) -> Document:
+    """Return for each cluster whether each of its instances is a reader."""
+    return {
+        name: {
+            item["DBInstanceIdentifier"]: is_reader(cluster, item)
+            for item in cluster_members(region.store, name)
+        }
+        for name, cluster in region.store.view(CLUSTER).items()
+    }
+
+
 def summarize_clusters(region: RegionState, metrics_source: MetricsSource) -> list[Document]:
     return [
         _summarize_cluster(region, metrics_source, cluster) for cluster in region.store.view(CLUSTER).values()

@@ -6,12 +6,13 @@ stored once, and a file is read again only if its inode, size or modification ti
 
 import hashlib
 import os
+import re
 import shutil
 import stat
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import suppress
 from functools import lru_cache
+from operator import attrgetter
 from pathlib import Path
 from typing import NamedTuple
 
@@ -19,8 +20,10 @@ CHUNK_BYTES = 2 << 20
 LARGE_BYTES = 1 << 17
 RACY_NANOSECONDS = 50_000_000
 """A file that is newer than this may change again within the resolution of its modification time."""
-SKIPPED_NAMES = (".new-", ".pid")
-"""Parts of the names of incomplete folders, and of files that describe a running process."""
+INCOMPLETE = ".new-"
+SKIPPED_NAME = re.compile(r"\.new-|\.pid|^mmap\.")
+"""Incomplete folders, and the files of a running process. PostgreSQL deletes its shared memory's at each start."""
+_file_version = attrgetter("st_dev", "st_ino", "st_size", "st_mtime_ns")
 
 
 class DamagedChunkError(Exception):
@@ -50,6 +53,7 @@ class ChunkStore:
     def __init__(self, folder: Path, root: Path) -> None:
         self._folder = folder
         self._root = root
+        self._prefix = f"{root}{os.sep}"
         folder.mkdir(mode=0o700, exist_ok=True)
         self._stored = {path.name: path.stat().st_size for path in folder.iterdir()}
         """The size of each chunk."""
@@ -73,18 +77,21 @@ class ChunkStore:
         buffer = memoryview(bytearray(CHUNK_BYTES))
         # The storage nodes have the same WAL, and recognizing a chunk is much cheaper than its digest.
         digest_large = lru_cache(maxsize=16)(_digest)
+        settled_before = time.time_ns() - RACY_NANOSECONDS
         for path, status in _walk(roots):
-            if any(part in os.path.basename(path) for part in SKIPPED_NAMES):  # noqa: PTH119
+            if SKIPPED_NAME.search(path.rpartition(os.sep)[2]):
                 continue
             content = ""
-            version = _file_version(status)
+            modified_ns = 0
             try:
                 if stat.S_ISREG(status.st_mode):
-                    is_settled = time.time_ns() - status.st_mtime_ns > RACY_NANOSECONDS
-                    content = self._content_by_version.get(version) or self._store_file(
-                        path, buffer, digest_large
-                    )
-                    if is_settled:
+                    version = _file_version(status)
+                    modified_ns = status.st_mtime_ns
+                    if status.st_size:
+                        content = self._content_by_version.get(version) or self._store_file(
+                            path, buffer, digest_large
+                        )
+                    if modified_ns < settled_before:
                         contents[version] = self._content_by_version[version] = content
                 elif stat.S_ISLNK(status.st_mode):
                     content = str(Path(path).readlink())
@@ -92,8 +99,7 @@ class ChunkStore:
                     continue
             except FileNotFoundError:
                 continue
-            modified_ns = status.st_mtime_ns if stat.S_ISREG(status.st_mode) else 0
-            manifest[self._relative(path)] = Entry(
+            manifest[path.removeprefix(self._prefix)] = Entry(
                 status.st_mode, status.st_uid, status.st_gid, modified_ns, content
             )
         self._content_by_version = contents
@@ -152,20 +158,17 @@ class ChunkStore:
         unchanged = set()
         outdated = []
         for path, status in _walk(roots):
-            entry = manifest.get(self._relative(path))
+            entry = manifest.get(relative := path.removeprefix(self._prefix))
             content = self._content_by_version.get(_file_version(status))
             if (
                 entry
                 and entry.mode == status.st_mode
                 and (content == entry.content or stat.S_ISDIR(entry.mode))
             ):
-                unchanged.add(self._relative(path))
+                unchanged.add(relative)
             else:
                 outdated.append((path, status))
         return unchanged, outdated
-
-    def _relative(self, path: str) -> str:
-        return path.removeprefix(f"{self._root}{os.sep}")
 
     def _store_file(self, path: str, buffer: memoryview, digest_large: Callable[[bytes], str]) -> str:
         digests = []
@@ -207,10 +210,6 @@ def _digest(chunk: bytes) -> str:
     return hashlib.sha256(chunk).hexdigest()
 
 
-def _file_version(status: os.stat_result) -> tuple[int, ...]:
-    return status.st_dev, status.st_ino, status.st_size, status.st_mtime_ns
-
-
 def _digests(manifests: Iterable[Manifest]) -> set[str]:
     contents = {
         item.content for manifest in manifests for item in manifest.values() if stat.S_ISREG(item.mode)
@@ -223,8 +222,10 @@ def _walk(roots: Iterable[Path]) -> Iterator[tuple[str, os.stat_result]]:
     pending = [str(root) for root in roots]
     while pending:
         path = pending.pop()
-        with suppress(FileNotFoundError, NotADirectoryError):
+        try:
             status = os.lstat(path)
             yield path, status
-            if stat.S_ISDIR(status.st_mode) and SKIPPED_NAMES[0] not in path.rpartition(os.sep)[2]:
+            if stat.S_ISDIR(status.st_mode) and INCOMPLETE not in path.rpartition(os.sep)[2]:
                 pending += [f"{path}{os.sep}{name}" for name in os.listdir(path)]  # noqa: PTH208
+        except FileNotFoundError, NotADirectoryError:  # `suppress` would take a quarter of the walk's time.
+            continue

@@ -88,10 +88,11 @@ class LessonSavepoints:
         stored = self._open_storage()
         resources = self._select()
         summary = summarize(self._first_region, resources)
-        savepoint = Savepoint("", summary, self._mark(resources))
-        identifier = str(time.time_ns())
         latest = max(stored.list_ids(), default="")
-        if stored.has_copy(latest) and (previous := stored.read(latest)):
+        previous = stored.read(latest)
+        savepoint = Savepoint("", summary, self._mark(resources, previous and previous.end))
+        identifier = str(time.time_ns())
+        if previous and stored.has_copy(latest):
             is_same_phase = list_phases(previous.summary) == list_phases(summary)
             if is_same_phase and not any(list_changes(self._first_region, previous.summary, summary)):
                 stored.share_copy(latest, identifier)
@@ -201,7 +202,7 @@ class LessonSavepoints:
         plan = plan_rollback(
             self._lesson, State(resources, authors), State(copy.resources, copy.authors), copy.needed
         )
-        now = self._mark(plan.replaced)
+        now = self._mark(plan.replaced, runs[-1].end)
         # Somebody else's outage stays.
         changed_settings = settings.find_changed(target.start.settings, now.settings) & {
             key
@@ -214,12 +215,12 @@ class LessonSavepoints:
         )
         losses = (*plan.losses, *self._find_outside_writes(plan.replaced, runs, now, request.workload_tables))
         obstacles = list(plan.obstacles)
-        growth = (
-            stored.chunks.measure_growth(find_folders(self._first_region, plan.replaced), copy.files)
-            if changes
-            else 0
-        )
-        if growth > 0 and shutil.disk_usage(stored.folder).free - growth < MIN_FREE_FOR_SERVERS:
+        room = max(0, shutil.disk_usage(stored.folder).free - MIN_FREE_FOR_SERVERS)
+        # Usually the whole copy fits, and then the present files needn't be looked at.
+        if changes and all(
+            stored.chunks.measure_growth(folders, copy.files) > room
+            for folders in ([], find_folders(self._first_region, plan.replaced))
+        ):
             obstacles.append(Change(Verb.NO_DISK_SPACE))
         preview = Preview(has_copy, has_databases, changes, losses, tuple(plan.kept), tuple(obstacles))
         return preview, plan, changed_settings
@@ -281,15 +282,20 @@ class LessonSavepoints:
             ]
         return copy
 
-    def _mark(self, resources: Sequence[Resource]) -> Mark:
+    def _mark(self, resources: Sequence[Resource], earlier: Mark | None = None) -> Mark:
+        """Counting deletions takes a connection to each database, so reuse `earlier` counts if nothing was written."""
         region = self._first_region
+        positions = read_positions(region, resources)
         deletions = {}
         for item in find_writable(resources):
+            if earlier and item.id in earlier.deletions and earlier.positions[item.id] == positions[item.id]:
+                deletions[item.id] = earlier.deletions[item.id]
+                continue
             with suppress(ClusterError, psycopg.Error):
                 if (plane := find_plane(region, item)) and (counts := plane.count_deletions()) is not None:
                     deletions[item.id] = counts
         return Mark(
-            read_positions(region, resources),
+            positions,
             settings.read_settings(region),
             deletions,
             region.frontend.outside_clients.find_last_use(item.key for item in resources),
@@ -315,12 +321,11 @@ class LessonSavepoints:
     def _copy(self, identifier: str, resources: Sequence[Resource]) -> str:
         """Store the savepoint's copy. Return "", or why that wasn't possible."""
         stored = self._open_storage()
-        size = measure(find_folders(self._first_region, resources))
-        room = self._storage.find_room()
+        folders = find_folders(self._first_region, resources)
         if (
             self._misfit
-            and size * RETRY_FACTOR > self._misfit[0]
-            and room < max(self._misfit[1], 1) * RETRY_FACTOR
+            and measure(folders) * RETRY_FACTOR > self._misfit[0]
+            and self._storage.find_room() < max(self._misfit[1], 1) * RETRY_FACTOR
         ):
             return "no-room"
         self._reserved = 0
@@ -330,7 +335,7 @@ class LessonSavepoints:
         except (NoRoomError, OSError) as error:
             log.warning("no savepoint: %r", error)
             stored.remove_unused_chunks()
-            self._misfit = size, self._storage.find_room()
+            self._misfit = measure(folders), self._storage.find_room()
             return "no-room"
         except StillChangingError as error:
             log.warning("no savepoint, because files kept changing: %s", error)
