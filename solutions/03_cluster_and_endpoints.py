@@ -304,14 +304,17 @@ def custom_endpoint(name):
     return response["DBClusterEndpoints"][0]["Endpoint"]
 
 
-def sample_endpoint(name, times=12):
+def sample_endpoint(*names, times=12):
     """Connect several times, each with a new DNS answer, and show which instances reply."""
-    host, instances = custom_endpoint(name), []
+    print(f"Waiting for {times} new DNS answers ...")
+    replies = {name: [] for name in names}
     for _ in range(times):
-        instances.append(lab.query(host, WHICH_INSTANCE)[0][0])
+        for name in names:
+            replies[name].append(lab.query(custom_endpoint(name), WHICH_INSTANCE)[0][0])
         time.sleep(lab.dns_ttl())
-    print(f"{name}:")
-    print_bars(instances)
+    for name in names:
+        print(f"{name}:")
+        print_bars(replies[name])
 
 
 # %% [markdown]
@@ -330,7 +333,7 @@ def sample_endpoint(name, times=12):
 # )
 # ```
 #
-# The cell's last two lines test both endpoints, which takes about 15 seconds.
+# The cell's last line tests both endpoints, which takes about 7 seconds.
 
 # %% exercise="03.4"
 ### BEGIN SOLUTION
@@ -348,8 +351,7 @@ rds.create_db_cluster_endpoint(
 )
 tickets.add_instance("tickets-4", "us-west-2a")
 ### END SOLUTION
-sample_endpoint("report")
-sample_endpoint("website")
+sample_endpoint("report", "website")
 
 # %% check="03.4"
 lab.check("03.4")

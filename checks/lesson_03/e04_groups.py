@@ -9,7 +9,7 @@ from .common import CLUSTER, NEW_READER, REPORT_READER, require_custom_endpoint
 
 CONNECTIONS_PER_SAMPLE = 12
 _ADD_READER = 'tickets.add_instance("tickets-4", "us-west-2a")\n'
-_SAMPLE_BOTH = 'sample_endpoint("report", 2)\nsample_endpoint("website")\n'
+_SAMPLE_BOTH = 'sample_endpoint("report", "website")\n'
 
 
 def _create_endpoint_code(name: str, members: str, endpoint_type: str = "READER") -> str:
@@ -59,7 +59,7 @@ _CREATE_WEBSITE = _create_endpoint_code("website", 'ExcludedMembers=["tickets-3"
             + _ADD_READER
             + _SAMPLE_BOTH
             + 'rds.modify_db_cluster_endpoint(DBClusterEndpointIdentifier="website", ExcludedMembers=["tickets-3"])\n',
-            "The lists are right now, but they were different during the last test. Keep the two calls of "
+            "The lists are right now, but they were different during the last test. Keep the test with "
             "`sample_endpoint` at the end of the cell.",
         ),
         "other-type": Wrong(
