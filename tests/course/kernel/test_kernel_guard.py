@@ -20,7 +20,7 @@ from aurora_lab.course.kernel import kernel_connection, kernel_guard
 from aurora_lab.course.places import find_places
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
-from support.fakes.script import patch_everywhere
+from support.fakes.script import patch_everywhere, patch_imports
 
 LESSON = find_places().notebook_path("00")
 USER_AWS_VARIABLES = {
@@ -73,6 +73,17 @@ def test_guard_replaces_aws_keys_only_in_lesson_notebooks(
     os.environ["JPY_SESSION_NAME"] = jupyter
     trigger_pre_run_cell(source, {"__vsc_ipynb_file__": vs_code})
     assert os.environ["AWS_ACCESS_KEY_ID"] == key
+
+
+@pytest.mark.parametrize(("name", "loaded"), [("lesson.ipynb", 1), ("work.ipynb", 0), ("", 0)])
+def test_only_a_lessons_kernel_loads_checks_before_its_first_cell(monkeypatch, name, loaded) -> None:
+    os.environ["JPY_SESSION_NAME"] = name
+    sys.path[:] = ["", *filter(None, sys.path)]
+    last_folders = []
+    patch_imports(monkeypatch, kernel_guard, load_lesson=lambda _: last_folders.append(sys.path[-1]))
+    kernel_guard.load_ipython_extension(Mock(user_ns={}, input_transformers_cleanup=[]))
+    assert last_folders == [""] * loaded  # A learner's boto3.py isn't imported.
+    assert os.environ["AWS_ACCESS_KEY_ID"] == "USERSKEY"
 
 
 def test_guard_discards_boto3_clients_from_startup_files() -> None:

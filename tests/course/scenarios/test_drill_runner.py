@@ -33,6 +33,7 @@ def cluster(fakes, region):  # noqa: ARG001 - it replaces the real one
     fake = FakeShiftCluster(fakes)
     cluster = NotebookCluster(fake.home, fake.name, fake.login)
     cluster.connect, cluster.status = fake.connect, fake.status
+    cluster.writer_and_readers = fake.writer_and_readers
     return cluster
 
 

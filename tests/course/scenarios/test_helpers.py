@@ -37,6 +37,7 @@ def test_failed_order_is_sent_again_and_its_wait_is_reported(fakes, lab):
     fakes.db.answers["insert"] = in_turn(None, *[DOWN] * 7, None)
     assert lab.take_orders(WRITER_HOST, 4, 6) == 0.7
     assert fakes.db.values("insert") == [(4,), *[(5,)] * 8, (6,)]
+    assert fakes.clock.now == pytest.approx(0.7)  # It pauses only before a retry.
     assert fakes.printed() == ["shop: orders 4 to 6 are confirmed. The longest wait was 0.7 s."]
     assert fakes.db.open_sessions() == []
 

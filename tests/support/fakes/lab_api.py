@@ -105,7 +105,7 @@ class StubLabApi:
             "clock": lambda: {"scale": self.status["scale"]},
             "roles": lambda: {
                 cluster["id"]: {item["id"]: item["role"] == "reader" for item in cluster["instances"]}
-                for cluster in self.answers["status"]()["clusters"]
+                for cluster in resolve_answer(self.answers["status"])["clusters"]
             },
         }
         """By route: a response, an exception, or a function of the body's fields that returns either."""

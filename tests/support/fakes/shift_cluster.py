@@ -38,6 +38,10 @@ class FakeShiftCluster(ProgramCluster):
         ]
         return {"status": self._fakes.clusters[self.name]["Status"], "instances": instances, "volume": None}
 
+    def writer_and_readers(self) -> tuple[str, list[str]]:
+        writer = self._fakes.writers[self.name]
+        return writer, sorted(item["id"] for item in self.status()["instances"] if item["id"] != writer)
+
     def connect(self, host: str = "", **options: Any) -> Any:
         return self._fakes.db.connect(host=host or self.endpoint, **options)
 

@@ -72,7 +72,7 @@ class ChunkStore:
     def capture(self, roots: Iterable[Path]) -> Manifest:
         """Copy the folders. Files that change meanwhile are inconsistent, so compare two captures. Raises OSError."""
         manifest = {}
-        contents = {}
+        contents: dict[tuple[int, ...], str] = {}
         # `read` would allocate a whole chunk for each small file.
         buffer = memoryview(bytearray(CHUNK_BYTES))
         # The storage nodes have the same WAL, and recognizing a chunk is much cheaper than its digest.

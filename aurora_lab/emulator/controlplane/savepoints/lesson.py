@@ -90,7 +90,7 @@ class LessonSavepoints:
         summary = summarize(self._first_region, resources)
         latest = max(stored.list_ids(), default="")
         previous = stored.read(latest)
-        savepoint = Savepoint("", summary, self._mark(resources, previous and previous.end))
+        savepoint = Savepoint("", summary, self._mark(resources, previous.end if previous else None))
         identifier = str(time.time_ns())
         if previous and stored.has_copy(latest):
             is_same_phase = list_phases(previous.summary) == list_phases(summary)

@@ -61,6 +61,8 @@ def test_status_describes_a_cluster_and_its_lasting_faults(lab: Lab) -> None:
         assert_has(writer, id="one", role="writer", server="running", lag_ms=None)
         assert_has(reader["serverless"], min=2, max=8, pause=None, pauses_after_lab_seconds=None)
 
+    assert lab.get("roles") == {"shop": {"one": False, "two": True}}
+
     def reader_server() -> str:
         return lab.get("status")["clusters"][0]["instances"][1]["server"]
 

@@ -25,6 +25,16 @@ def test_restore_brings_back_content_modes_and_links_and_removes_new_files(tmp_p
     assert (data / "wal").stat().st_mode & 0o777 == 0o600
 
 
+def test_empty_file_is_restored_but_a_servers_shared_memory_is_not(tmp_path, data):
+    (data / "empty" / "table").touch()
+    (data / "empty" / "mmap.123").write_bytes(b"locks")
+    store = ChunkStore(tmp_path / "chunks", tmp_path)
+    manifest = store.capture([data])
+    (data / "empty" / "table").write_text("row")
+    store.restore([data], manifest)
+    assert {path.name: path.read_text() for path in (data / "empty").iterdir()} == {"table": ""}
+
+
 def test_restore_leaves_a_hard_link_elsewhere_unchanged(tmp_path, data):
     store = ChunkStore(tmp_path / "chunks", tmp_path)
     manifest = store.capture([data])
