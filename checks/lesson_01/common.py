@@ -58,7 +58,7 @@ def require_all_orders(orders: dict[int, Order], first: int, last: int) -> dict[
             "too-few",
             f"Of orders {first} to {last}, {len(orders)} are stored.",
             f"All {expected_count}.",
-            "Check the first and last numbers that you passed to `lab.take_orders`, and read what it printed.",
+            "Read what `lab.take_orders` printed. It must confirm all of them, and none may be deleted afterward.",
         )
     return orders
 

@@ -199,3 +199,25 @@ def test_each_answer_that_has_run_is_in_the_file_or_in_a_backup():
             print(f"=== {move.__name__}")
             move()
             assert learner.list_lost() == []
+
+
+def test_renamed_lesson_keeps_its_unsaved_outputs_through_a_save():
+    with ExitStack() as stack:
+        learner = Wanderer(stack)
+        page = learner.page
+        expect(page.locator("#jp-main-statusbar")).to_contain_text("| Idle")
+        page.get_by_role("menuitem", name="File", exact=True).click()
+        page.get_by_role("menuitem", name="Rename Notebook").click()
+        # A locator would close the dialog.
+        page.wait_for_function("() => document.activeElement.matches('.jp-Dialog input')")
+        page.keyboard.press("Control+A")
+        page.keyboard.insert_text("mine.ipynb")
+        page.keyboard.press("Enter")
+        expect(page.locator(".lm-TabBar-tab", has_text="mine.ipynb")).to_be_visible()
+        run_cell(page, find_code_cell(page, "from aurora_lab import lab"))
+
+        def has_saved_a_run():
+            page.keyboard.press("Control+S")
+            return bool(re.search(r'"execution_count": \d', (learner.work / "mine.ipynb").read_text()))
+
+        eventually(has_saved_a_run, "the cell's run is in the file")

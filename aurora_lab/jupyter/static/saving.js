@@ -48,6 +48,8 @@ export async function loadSaving(library) {
     #base = [];
     #savedState = "";
     #modifiedAt = "";
+    /** @type {string | undefined} The file's hash, which JupyterLab forgets when the file is renamed. */
+    #hash;
     /** When the learner last declined to combine two versions, or 0 if they have done it since. */
     declinedAt = 0;
     /** @type {Promise<unknown>} */
@@ -116,6 +118,7 @@ export async function loadSaving(library) {
       const state = this.#describeState();
       return () => {
         this.#savedState = state;
+        this.#hash = this.#context.contentsModel?.hash;
         [this.#base] = JSON.parse(state);
       };
     }
@@ -131,7 +134,7 @@ export async function loadSaving(library) {
       const { contents } = this.#services;
       // A save creates a missing file again, and reports any other problem.
       const file = await contents.get(path, { content: false, hash: true }).catch(() => undefined);
-      if (!file || file.hash === contentsModel?.hash) return undefined;
+      if (!file || file.hash === (contentsModel?.hash ?? this.#hash)) return undefined;
       return (await contents.get(path, { type: "notebook", content: true })).content;
     }
 
