@@ -5,7 +5,8 @@ The replaying server has no clients.
 
 import re
 from collections.abc import Collection, Mapping
-from contextlib import suppress
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 from itertools import chain
@@ -60,6 +61,18 @@ def restore_image(servers: PostgreSqlServers, image: Path, data: Path, until: fl
         settings["recovery_target_time"] = datetime.fromtimestamp(until, UTC).isoformat(" ")
     limits = _copy_base_and_wal(servers, image, data)
     spec = _configure_replay(servers, data, RECOVERY_SIGNAL, {**limits, **settings})
+    with ThreadPoolExecutor(1) as threads, ExitStack() as on_error:
+        # The disk can write the tables during the replay, which leaves little for the caller's flush.
+        flushing = threads.submit(servers.runtime.flush, data / "base")
+        server = _replay(servers, spec, image, until)
+        on_error.callback(server.kill)
+        with suppress(FileNotFoundError):  # The replay has dropped a table.
+            flushing.result()
+        on_error.pop_all()
+    return server
+
+
+def _replay(servers: PostgreSqlServers, spec: ServerSpec, image: Path, until: float | None) -> Server:
     if until is not None:
         try:
             return _start_recovery(servers, spec)
@@ -71,7 +84,7 @@ def restore_image(servers: PostgreSqlServers, image: Path, data: Path, until: fl
         spec = replace(spec, settings={**spec.settings, "recovery_target_time": ""})
     server = _start_recovery(servers, spec)
     try:
-        require_complete_replay(image, data / "pg_wal")
+        require_complete_replay(image, spec.data / "pg_wal")
     except BaseException:
         server.kill()
         raise
