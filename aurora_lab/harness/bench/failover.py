@@ -2,22 +2,19 @@
 
 import io
 import os
-import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import closing, suppress
+from contextlib import closing
 from functools import partial
 from typing import Any
 
 import psycopg
 
-from aurora_lab.common.environment import PYTHON_COMMAND
 from aurora_lab.common.timeouts import wait_or_raise
-from aurora_lab.emulator.client import client
 from aurora_lab.harness.bench.baselines import time_manual_failover
 from aurora_lab.harness.bench.measuring import median_of
-from aurora_lab.harness.bench.region import PASSWORD, USER, BenchRegion
+from aurora_lab.harness.bench.region import BenchRegion
 from aurora_lab.harness.bench.report import ResultRow
 from aurora_lab.testing.cluster import ProgramCluster, create_cluster
 from aurora_lab.testing.connection_env import build_program_environment
@@ -27,7 +24,6 @@ from aurora_lab.testing.drill.outcome import Limits
 from aurora_lab.testing.drill.program import ProgramUnderTest
 from aurora_lab.testing.drill.run import Drill
 from aurora_lab.testing.name_resolution import resolvable_endpoints
-from aurora_lab.testing.temporary_region import psycopg_options
 from aurora_lab.testing.write_probe import ProbeSession, WriteProbe
 
 FAILOVER_KINDS = ("killed", "planned")
@@ -64,36 +60,21 @@ Connector = Callable[..., psycopg.Connection[Any]]
 
 
 def measure_failovers(bench: BenchRegion) -> Iterator[ResultRow]:
-    """Measure write downtime. Results that have a target are medians; the others come from a single failover."""
     baseline = median_of(partial(time_manual_failover, bench.home))
     row = partial(ResultRow, unit="s", floor=baseline, floor_is="pg_promote and a new reader, by hand")
     cluster = bench.create_cluster(3)
     for kind in FAILOVER_KINDS:
         downtime = median_of(partial(measure_failover_downtime, cluster, kind, cluster.connect))
         yield row(f"write downtime of a plain client, writer {kind}", downtime, at_most=5)
-        command = [
-            *PYTHON_COMMAND,
-            "-m",
-            "aurora_lab.harness.bench.aws_driver",
-            str(bench.home.folder),
-            cluster.name,
-            kind,
-        ]
-        output = subprocess.check_output(command, stderr=subprocess.DEVNULL, timeout=TIMEOUT_SECONDS)
-        yield row("the same, a client of the AWS driver", float(output))
-        yield row("the same, RDS Multi-AZ", _measure_multi_az_downtime(bench, kind))
 
 
-def measure_failover_downtime(
-    cluster: ProgramCluster, kind: str, connect: Connector, ignored_errors: tuple[type[Exception], ...] = ()
-) -> float:
+def measure_failover_downtime(cluster: ProgramCluster, kind: str, connect: Connector) -> float:
     cluster.wait_until_healthy()
     writer = cluster.writer_and_readers()[0]
     return measure_downtime(
         connect,
         partial(trigger_failover, cluster, kind),
         lambda: cluster.writer_and_readers()[0] != writer,
-        ignored_errors,
     )
 
 
@@ -108,11 +89,10 @@ def measure_downtime(
     connect: Connector,
     fail: Callable[[], object],
     has_failed_over: Callable[[], bool],
-    ignored_errors: tuple[type[Exception], ...] = (),
 ) -> float:
     """Call `fail`, and return the longest gap in a client's writes until it writes to the new writer.
 
-    The client has one connection, and commits each row. After an error that it doesn't ignore, it reconnects at once.
+    The client has one connection, and commits each row. After an error, it reconnects at once.
     """
     with connect() as connection:
         connection.cursor().execute(CREATE_TABLE_SQL)
@@ -120,8 +100,7 @@ def measure_downtime(
     def write() -> ProbeSession:
         with connect(connect_timeout=5) as connection:
             while True:
-                with suppress(*ignored_errors):
-                    yield connection.cursor().execute(INSERT_SQL)
+                yield connection.cursor().execute(INSERT_SQL)
 
     with closing(WriteProbe(write, interval=0.0, reconnect_delay=0.005)) as probe:
         wait_or_raise(lambda: probe.is_up, "the client writes")
@@ -132,37 +111,6 @@ def measure_downtime(
         failed_over_at = time.time()
         wait_or_raise(lambda: probe.last_success > failed_over_at, "the client writes again")
         return probe.longest_downtime(failed_at, probe.last_success)
-
-
-def _measure_multi_az_downtime(bench: BenchRegion, kind: str) -> float:
-    name = f"multi-{kind}"
-    bench.rds.create_db_instance(
-        DBInstanceIdentifier=name,
-        Engine="postgres",
-        DBInstanceClass="db.r6g.large",
-        AllocatedStorage=20,
-        MasterUsername=USER,
-        MasterUserPassword=PASSWORD,
-        MultiAZ=True,
-    )
-    bench.rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=name)
-
-    def read_status() -> Any:
-        return next(item for item in client.region_status(bench.home)["databases"] if item["id"] == name)
-
-    def fail() -> None:
-        if kind == "killed":
-            client.call_lab_api(bench.home, "fault", {"instance": name, "action": "kill"})
-        else:
-            bench.rds.reboot_db_instance(DBInstanceIdentifier=name, ForceFailover=True)
-
-    def has_failed_over() -> bool:
-        status = read_status()
-        return bool(status["status"] == "available" and status["server_port"] != before["server_port"])
-
-    before = read_status()
-    options = psycopg_options(bench.home, before["endpoint"], USER, PASSWORD)
-    return measure_downtime(partial(psycopg.connect, **options), fail, has_failed_over)
 
 
 def measure_drill_accuracy(bench: BenchRegion) -> Iterator[ResultRow]:

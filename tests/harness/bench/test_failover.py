@@ -12,25 +12,18 @@ from support.fakes.sql import FakePostgres
 pytestmark = pytest.mark.extended
 
 
-@pytest.mark.parametrize(
-    ("error", "reconnects"), [(psycopg.OperationalError, True), (psycopg.DataError, False)]
-)
-def test_downtime_covers_a_late_outage_and_only_an_ignored_error_keeps_the_connection(
-    monkeypatch, error, reconnects
-):
+def test_downtime_covers_a_late_outage_after_which_the_client_reconnects(monkeypatch):
     def insert():
         if is_requested.is_set():
             writes.append(time.time())
-        return error() if 10 < len(writes) <= 15 else None
+        return psycopg.OperationalError() if 10 < len(writes) <= 15 else None
 
     monkeypatch.setattr(failover, "WARMUP_SECONDS", 0)
     is_requested, writes = Event(), []
     database = FakePostgres({"CREATE": None, "INSERT": insert})
-    downtime = failover.measure_downtime(
-        database.connect, is_requested.set, lambda: len(writes) > 15, (psycopg.DataError,)
-    )
+    downtime = failover.measure_downtime(database.connect, is_requested.set, lambda: len(writes) > 15)
     assert downtime >= writes[15] - writes[10]
-    assert (len(database.sessions) > 2) is reconnects
+    assert len(database.sessions) > 2
 
 
 @pytest.mark.slow
