@@ -45,6 +45,7 @@ def image(tmp_path: Path) -> Path:
         "end_lsn": 2 * MB + 256,
     }
     files = (
+        "base/base/table",
         "base/postmaster.pid",
         "base/standby.signal",
         "base/pg_wal/keep",
@@ -84,7 +85,8 @@ def test_restore_replays_to_its_target_or_to_the_end_if_nothing_was_committed_la
     assert wal_replay.restore_image(servers, image, data, until).is_running()
     assert [spec.settings.get("recovery_target_time") for spec in attempts] == targets
     assert {spec.settings["max_connections"] for spec in attempts} == {"200"}
-    assert list_names(data) == ["pg_wal", "postgresql.conf", "recovery.signal"]
+    assert list_names(data) == ["base", "pg_wal", "postgresql.conf", "recovery.signal"]
+    assert data / "base" in servers.runtime.flushed
     assert list_names(data / "pg_wal") == [segment(1), segment(2), "00000002.history", "keep"]
     assert "restore_command = 'exit 1'" in (data / "postgresql.conf").read_text()
 
