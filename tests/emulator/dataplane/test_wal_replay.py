@@ -180,7 +180,10 @@ def test_copy_is_rolled_forward_as_a_standby_and_keeps_no_wal(
     data = servers.layout.volume / "base"
     assert (wal_replay.roll_forward_copy(servers, image, data, 2 * MB), replay_lsns) == (segment(2), [])
     (server,) = servers.runtime.started
-    assert (sorted(read_files(data)), server.is_running()) == (["pg_wal/keep", "postgresql.conf"], False)
+    assert (sorted(read_files(data)), server.is_running()) == (
+        ["base/table", "pg_wal/keep", "postgresql.conf"],
+        False,
+    )
 
 
 def test_base_backup_is_rolled_forward_in_place_without_changing_its_images(
