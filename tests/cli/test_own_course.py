@@ -49,7 +49,7 @@ def list_dead_links(folder: Path) -> list[tuple[str, str]]:
         for page in folder.rglob("*.md")
         if not {"aurora_lab", "solutions"}.intersection(page.parts)
     }
-    for page in {*folder.rglob("*.ipynb")} - {*folder.glob("solutions/*")}:  # Only teachers see those.
+    for page in {*folder.rglob("*.ipynb")} - {*folder.glob("solutions/**")}:  # Only teachers see those.
         cells = json.loads(page.read_bytes())["cells"]
         pages[page] = "\n".join("".join(cell["source"]) for cell in cells if cell["cell_type"] == "markdown")
     return [
