@@ -107,14 +107,15 @@ def measure_points(bench: BenchRegion) -> Iterator[ResultRow]:
 
 def measure_first_path(bench: BenchRegion) -> Iterator[ResultRow]:
     """Time the first path's core cells in an open notebook, and its whole notebooks under `grade`."""
-    seconds = {}
+    seconds, graded = {}, 0.0
+    grade = partial(subprocess.run, check=True, capture_output=True, cwd=bench.home.folder)
+    # The two take turns, because a machine's speed can change within the minutes that the whole path takes.
     for lesson in FIRST_PATH:
         with _open_notebook(bench.home, _open_command(lesson), lesson) as run_cell:
             for cell in _read_solved_cells(lesson, core_only=True):
                 seconds[f"lesson {lesson}, {cell.id}"] = time_call(run_cell, cell.source, cell.id)
-    solved = map(find_places().solved_notebook_path, FIRST_PATH)
-    grade = [*LAB_COMMAND, "grade", "--need=100%", "--jobs=1", "--runtime=embedded", *solved]
-    graded = time_call(partial(subprocess.run, grade, check=True, capture_output=True, cwd=bench.home.folder))
+        solved = find_places().solved_notebook_path(lesson)
+        graded += time_call(grade, [*LAB_COMMAND, "grade", "--need=100%", "--runtime=embedded", solved])
     label = "the first path under `grade`, with its optional sections"
     yield ResultRow(
         label, graded, "s", sum(seconds.values()), "its core cells in an open notebook", at_most=1.5
