@@ -301,6 +301,8 @@ lab.predict("03.4", choice)
 # %%
 def custom_endpoint(name):
     response = rds.describe_db_cluster_endpoints(DBClusterEndpointIdentifier=name)
+    if not response["DBClusterEndpoints"]:
+        raise LookupError(f"There's no custom endpoint named {name}.")
     return response["DBClusterEndpoints"][0]["Endpoint"]
 
 
