@@ -73,10 +73,11 @@ class FakePlane:
             bytes_used=lambda: (0, 0),
             measure_size=lambda: None,
         )
+        created_at = time()
         manifest = SimpleNamespace(latest=float("inf"), bases=(), limits={})
         archive = SimpleNamespace(
             lock=threading.RLock(),
-            restore_window=lambda: (0.0, 1.0),
+            restore_window=lambda: (0.0, created_at),
             manifest=lambda: manifest,
             extend_restore_window=lambda _latest: None,
             emit_shrink_event=lambda _earliest, _emit: None,

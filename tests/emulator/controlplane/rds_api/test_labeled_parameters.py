@@ -11,7 +11,6 @@ import pytest
 
 from aurora_lab.emulator.controlplane.api_coverage import _find_request_rules
 from aurora_lab.emulator.controlplane.clusters import upgrade_steps
-from aurora_lab.emulator.controlplane.clusters.snapshot_controller import ClusterSnapshotController
 from aurora_lab.emulator.controlplane.state.kms_keys import KMS_KEY
 from aurora_lab.emulator.dataplane.types import RestoreSource
 from support.fakes.labeled_parameters.read_backs import (
@@ -72,8 +71,6 @@ def lab(read_back_region: ReadBackRegion, monkeypatch: pytest.MonkeyPatch) -> Re
     monkeypatch.setattr(FakePlane, "restore_source", None, raising=False)
     monkeypatch.setattr(FakePlane, "restore_volume", record_restore)
     monkeypatch.setattr(upgrade_steps, "_change_version", change_version)
-    # A fake cluster's restore window ends in 1970, so its retained backup would expire at once.
-    monkeypatch.setattr(ClusterSnapshotController, "_expire_retained_backup", lambda *_: None)
     monkeypatch.setattr("aurora_lab.emulator.controlplane.region.reconcile_replica_cluster", lambda *_: False)
     return read_back_region
 
