@@ -1,11 +1,13 @@
 """Tests that a check passes only for what the answer cell does now, as in grading."""
 
 import re
+import time
 
 import pytest
 
 from aurora_lab.common.home_layout import inspect_home
 from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.kernel.rerun.decision import FOLLOW_UP_SECONDS
 from aurora_lab.course.places import find_places
 from aurora_lab.course.records.progress import ProgressLog
 from support.course.learner_kernel import start_learner_kernel
@@ -21,6 +23,7 @@ def test_neither_a_replay_nor_two_half_answers_pass_an_exercise():
     with start_learner_kernel("05") as kernel:
         kernel.solve_up_to("05.1")
         assert "05.6 is set up" in kernel.run('lab.set_up("05.6")').text
+        time.sleep(FOLLOW_UP_SECONDS)  # Cells that follow each other at once, from the top, are Run All.
         assert kernel.answer("05.4", "print('readers')").error == "CellNotRunError"
         assert "but the lab did it for you" in kernel.check("05.4")
         for mistake in ("not-the-reader-endpoint", "not-the-cluster-endpoint"):
