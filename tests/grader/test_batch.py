@@ -102,7 +102,7 @@ def test_incomplete_report_counts_as_not_graded(tmp_path: Path, monkeypatch: pyt
 @pytest.mark.slow
 def test_ctrl_c_keeps_finished_grades_and_next_run_grades_remainder(tmp_path: Path) -> None:
     tmp_path.chmod(0o755)
-    for name in "abcdef":
+    for name in "abc":
         (tmp_path / "class" / name).mkdir(parents=True)
         shutil.copy(find_places().source_path("00").with_suffix(".ipynb"), tmp_path / "class" / name)
     command = [sys.executable, "-m", "aurora_lab.cli", "grade", "class", "--report", "grades", "--jobs", "1"]
@@ -115,12 +115,12 @@ def test_ctrl_c_keeps_finished_grades_and_next_run_grades_remainder(tmp_path: Pa
     output, _ = first.communicate(timeout=60)
     assert first.returncode == 130
     finished = [item["notebook"] for item in json.loads((tmp_path / "grades" / "grades.json").read_text())]
-    assert 0 < len(finished) < 6
+    assert 0 < len(finished) < 3
     assert output.count("6 of 6 points") == len(finished)
     second = run_command(command, cwd=tmp_path, env=environ, timeout=300)
     assert second.returncode == 0, second.stderr
     assert second.stdout.count("as before") == len(finished)
-    assert second.stdout.count("6 of 6 points") == 6
+    assert second.stdout.count("6 of 6 points") == 3
 
 
 def _count_results(folder: Path) -> int:

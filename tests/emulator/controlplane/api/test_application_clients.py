@@ -122,15 +122,17 @@ def test_boto3_waiter_is_long_polled_until_cluster_is_available(
 def test_aws_cli_waiter_is_long_polled_until_cluster_is_available(
     server: HttpServer, clusters: FakeRds
 ) -> None:
+    asked_at = []
+
     def make_available_after_first_request() -> None:
         wait_until(lambda: clusters.from_waiter, 50.0)
+        asked_at.append(time.monotonic())
         clusters.make_available()
 
     threading.Thread(target=make_available_after_first_request, daemon=True).start()
-    started = time.monotonic()
     result = run_aws_cli(server, "rds", "wait", "db-cluster-available", "--db-cluster-identifier", "c0")
     assert result.returncode == 0, result.stderr
-    assert time.monotonic() - started < 28
+    assert time.monotonic() - asked_at[0] < 28, "the waiter has slept until its second request"
     assert clusters.from_waiter
     assert all(clusters.from_waiter)
 
