@@ -1,5 +1,6 @@
 """Meters usage through PyMySQL. Each account's row has the last request, so that a retry adds nothing."""
 
+import itertools
 import os
 import random
 import time
@@ -29,9 +30,10 @@ connection.cursor().execute(
 )
 
 with Path(os.environ["LEDGER"]).open("a", buffering=1, encoding="utf-8") as ledger:
-    while True:
+    # A new request for the same account right after a lost reply would look like a retry with a new key.
+    for account in itertools.cycle(range(20)):
         usage = {
-            "account": random.randrange(20),
+            "account": account,
             "bytes": random.randrange(1, 10**6),
             "request": uuid.uuid4().hex,
         }
