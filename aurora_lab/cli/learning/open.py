@@ -180,10 +180,10 @@ def prepare_workspace(folder: Path | None) -> Workspace:
     """Copy new and changed lessons to the workspace, and return it. Raise CommandError if it isn't writable."""
     paths = find_places()
     workspace = Workspace(resolve_workspace(folder))
+    extra_files = read_builtin_files(paths) | {GLOSSARY_PAGE: read_glossary(paths).encode()}
     try:
         for message in migrate_workspace(workspace, paths, datetime.now().astimezone()):
             print_message(message, error=True)
-        extra_files = read_builtin_files(paths) | {GLOSSARY_PAGE: read_glossary(paths).encode()}
         conflicts = workspace.refresh(paths.lessons, extra_files)
     except OSError as error:
         reason = (

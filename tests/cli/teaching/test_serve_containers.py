@@ -87,7 +87,7 @@ def test_compose_command_serves_lessons_and_exits_cleanly_on_stop(container_skip
     (lessons,) = load_compose((ROOT / "docker" / "compose.yml").read_text(), AURORA_LAB_PORT=port)[
         "services"
     ].values()
-    mounted = [*visible_paths(), ROOT / "lessons", ROOT / "checks"]
+    mounted = [*visible_paths(), ROOT / "lessons", ROOT / "checks", ROOT / "docs" / "learners"]
     client = container_engine.connect()
     container = client.containers.run(
         ensure_image(client).identifier,
