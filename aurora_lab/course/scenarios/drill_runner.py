@@ -91,7 +91,7 @@ class NotebookCluster(ProgramCluster):
         try:
             with self.connect(description["Endpoint"]["Address"]) as session:
                 cursor = session.execute(sql.encode(), values or None)
-                return [list(row) for row in cursor] if cursor.description else []
+                return [] if cursor.description is None else [list(row) for row in cursor]
         except psycopg.OperationalError as error:  # callers expect this error of an instance that is down
             raise RegionError(str(error)) from error
 

@@ -195,7 +195,8 @@ class PostgreSqlSessions(SessionCache[AdminConnection]):
     ) -> list[Any]:
         with self.cached_connection(name, seconds) as connection:
             cursor = connection.execute(sql.encode(), parameters or None)
-            return cursor.fetchall() if cursor.description else []
+            # `SELECT FROM …` has rows, and an empty description.
+            return [] if cursor.description is None else cursor.fetchall()
 
     def _close_connection(self, cached: AdminConnection) -> None:
         with suppress(psycopg.Error):

@@ -49,7 +49,6 @@ _WAL_RECEIVER_SQL = """
     SELECT sender_host, sender_port FROM pg_stat_wal_receiver
     WHERE pg_last_wal_replay_lsn() >= %s::pg_lsn
 """
-_HAS_CONNINFO_SQL = "SELECT WHERE current_setting('primary_conninfo') = %s"
 _REPLAY_LSN_SQL = "SELECT pg_last_wal_replay_lsn()::text"
 UNRECOVERABLE_REPLICATION_ERROR = re.compile(
     ".*(requested WAL segment .* has already been removed"
@@ -130,11 +129,9 @@ def repoint_reader(servers: PostgreSqlServers, name: str, writer: str) -> bool:
     min_limits = servers.layout.writer_limits().current
     if any(limits.get(limit, 0) < value for limit, value in min_limits.items()):
         return False  # It would stop replaying, and only a restart can raise its limits.
-    conninfo = servers.primary_conninfo(name, writer)
-    changed = servers.write_postgresql_conf(name, primary=conninfo)
-    # The region may have been killed between writing the file and reloading it.
-    if changed or not servers.sessions.query(name, _HAS_CONNINFO_SQL, conninfo):
-        servers.require_running(name).reload()
+    servers.write_postgresql_conf(name, primary=servers.primary_conninfo(name, writer))
+    # Reload an unchanged file, too: the region may have been killed between writing it and reloading it.
+    servers.require_running(name).reload()
     return True
 
 

@@ -36,7 +36,7 @@ kills it before it reads any WAL.
 """
 
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 from secrets import token_hex
@@ -169,6 +169,12 @@ def catch_up_from_folders(servers: PostgreSqlServers, name: str, sources: Sequen
         # A standby that an earlier attempt has promoted may request no more WAL.
         return not layout.is_standby(name)
 
+    _wait_for_target(servers, name, has_caught_up, "catch up with the durable WAL")
+    return restore_command
+
+
+def _wait_for_target(servers: PostgreSqlServers, name: str, is_done: Callable[[], bool], action: str) -> None:
+    """Wait until the target has done `action`. Raise NotReachableError."""
     thawed_at = monotonic()
 
     def thaw_and_check() -> bool:
@@ -177,13 +183,10 @@ def catch_up_from_folders(servers: PostgreSqlServers, name: str, sources: Sequen
         if monotonic() - thawed_at > THAW_INTERVAL_SECONDS:
             servers.require_running(name).thaw()
             thawed_at = monotonic()
-        return has_caught_up()
+        return is_done()
 
     if not wait_until(thaw_and_check, PROMOTION_TIMEOUT_SECONDS):
-        raise NotReachableError(
-            f"{name} did not catch up with the durable WAL within {PROMOTION_TIMEOUT_SECONDS:g} s."
-        )
-    return restore_command
+        raise NotReachableError(f"{name} did not {action} within {PROMOTION_TIMEOUT_SECONDS:g} s.")
 
 
 def establish_quorum_commit(nodes: StorageNodes, writer: str) -> None:
@@ -211,11 +214,12 @@ def _stop_streaming(servers: PostgreSqlServers, target: InstanceSpec) -> None:
     if servers.sessions.query(name, "SELECT WHERE current_setting('primary_conninfo') <> ''"):
         servers.write_postgresql_conf(name)
         servers.reload(name)
-    receiver_query = "SELECT FROM pg_stat_wal_receiver"
-    if not wait_until(lambda: not servers.sessions.query(name, receiver_query), PROMOTION_TIMEOUT_SECONDS):
-        raise NotReachableError(
-            f"{name} did not disconnect from the dead writer within {PROMOTION_TIMEOUT_SECONDS:g} s."
-        )
+    _wait_for_target(
+        servers,
+        name,
+        lambda: not servers.sessions.query(name, "SELECT FROM pg_stat_wal_receiver"),
+        "disconnect from the dead writer",
+    )
 
 
 def _has_all_durable_wal(servers: PostgreSqlServers, name: str, durable_wal: Path) -> bool:

@@ -138,7 +138,7 @@ class AwsLease(Lease):
         try:
             with psycopg.connect(self.url, autocommit=True) as writer:
                 cursor = writer.execute(statement.encode(), values or None)
-                return [list(row) for row in cursor.fetchall()] if cursor.description else []
+                return [] if cursor.description is None else [list(row) for row in cursor]
         except psycopg.errors.InsufficientPrivilege as error:
             _raise_unsupported(f"the user {self.login.user} lacks the required privileges: {error}")
 

@@ -113,6 +113,15 @@ def test_readers_stop_streaming_during_promotion_until_repointed(
         )
 
 
+def test_target_stops_streaming_before_its_wal_is_compared(
+    cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster.start(readers=1)
+    interrupt_promotion(cluster, monkeypatch, "_has_diverged")
+    with cluster.plane.connect(cluster.two.resource_id) as target:
+        assert target.execute("SHOW primary_conninfo").fetchone() == ("",)
+
+
 def test_readers_stream_from_old_writer_again_after_failed_promotion(
     cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:

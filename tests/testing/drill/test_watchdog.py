@@ -71,6 +71,7 @@ def test_killed_drill_leaves_neither_lag_nor_recorder():
         with subprocess.Popen([*command, sys.executable, WALLET], env=environment) as drill:
             try:
                 wait_or_raise(lambda: lag() == REPLICA_LAG_MS, "the readers lag")
+                assert has_recorder()
             finally:
                 drill.kill()
         wait_or_raise(lambda: not has_recorder(), "the recorder is gone")

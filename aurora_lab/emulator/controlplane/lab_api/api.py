@@ -360,7 +360,7 @@ class LabApi:
             with plane.connect(self._target_server_id(instance, body), dbname=database) as connection:
                 connection.execute("SET statement_timeout = '10s'")
                 cursor = connection.execute(str(body.get("sql", "")), body.get("parameters"))
-                rows = cursor.fetchall() if cursor.description else []
+                rows = [] if cursor.description is None else cursor.fetchall()
                 columns = [column.name for column in cursor.description or ()]
         except ClusterError as error:  # The server is unreachable, or isn't PostgreSQL.
             if isinstance(error, NotReachableError) and (state := pause_state(instance)):
