@@ -257,6 +257,8 @@ DECLARE
 BEGIN
     -- One at a time: two that write the same rows in another order would wait for each other.
     PERFORM pg_advisory_xact_lock(1146307916);
+    -- A changed row is deleted and inserted. If that were counted after a cell's end, an undo would take it for a loss.
+    PERFORM pg_stat_force_next_flush();
     SET CONSTRAINTS ALL DEFERRED;
     FOR taken IN SELECT * FROM sys.lab_order(relations) LOOP
         key := sys.lab_key(taken.relation);
