@@ -70,7 +70,7 @@ class Learner:
             if mark["exercise"] in self.commands:
                 cell.source = self.commands[mark["exercise"]]
             elif language == BOTO3:
-                cell.source = cell.source.removeprefix(BASH_MAGIC)
+                cell.source = cell.source.partition("\n")[2]
             for page in self.results.get(mark["exercise"], ()):
                 code = {CLI: page.code(CLI), BOTO3: page.code(BOTO3)}
                 cell.source = insert_calls(cell.source, "Action", code, language).source

@@ -28,7 +28,14 @@ INIT_FOLDER = "/docker-entrypoint-initdb.d"
 STEPS_SQL = "SELECT string_agg(name, ',' ORDER BY number), current_user, current_database() FROM steps"
 STEPS = "gz,xz,sourced,executed"
 TIMEOUT_SECONDS = 300.0
-TESTCONTAINERS_ENVIRONMENT = {**os.environ, "TC_MAX_TRIES": "600", "TESTCONTAINERS_RYUK_DISABLED": "true"}
+TESTCONTAINERS_ENVIRONMENT = {
+    **os.environ,
+    "TC_MAX_TRIES": "600",
+    "TESTCONTAINERS_RYUK_DISABLED": "true",
+    # The engine runs on this machine, even if Testcontainers takes the machine for a container.
+    "TESTCONTAINERS_CONNECTION_MODE": "docker_host",
+    "TESTCONTAINERS_HOST_OVERRIDE": "127.0.0.1",
+}
 """Lets Testcontainers wait longer on a busy machine. Disables Ryuk, its cleanup container, to avoid an image pull."""
 
 pytestmark = [
@@ -99,11 +106,8 @@ def run_psql(container: str, sql: str, host: str = "localhost", **options: str) 
 
 def test_python_testcontainers_example_passes(tmp_path: Path) -> None:
     shutil.copy(EXAMPLES / "test_failover.py", tmp_path)
-    # The engine runs on this machine, even if Testcontainers takes the machine for a container.
-    local = {"TESTCONTAINERS_CONNECTION_MODE": "docker_host", "TESTCONTAINERS_HOST_OVERRIDE": "127.0.0.1"}
-    environment = {**TESTCONTAINERS_ENVIRONMENT, **local}
     result = run_command(
-        [sys.executable, "-m", "pytest", tmp_path], cwd=tmp_path, env=environment, timeout=900
+        [sys.executable, "-m", "pytest", tmp_path], cwd=tmp_path, env=TESTCONTAINERS_ENVIRONMENT, timeout=900
     )
     assert result.returncode == 0, result.stdout + result.stderr
 

@@ -27,12 +27,13 @@ def test_service_responds_while_it_loads_and_ends_with_a_killed_hub(tmp_path):
     port = reserve_port()
     url = f"http://127.0.0.1:{port}/class/"
     environment = os.environ | {
+        "CLASS_LISTEN_ADDRESS": "127.0.0.1",
         "JUPYTERHUB_SERVICE_URL": url,
         "JUPYTERHUB_SERVICE_PREFIX": "/class/",
         "JUPYTERHUB_API_URL": f"http://127.0.0.1:{reserve_port()}",
     }
     os.mkfifo(state := tmp_path / "class.json")  # Loading lasts until the test writes it.
-    with subprocess.Popen([sys.executable, "-c", HUB, tmp_path, "127.0.0.1"], env=environment) as hub:
+    with subprocess.Popen([sys.executable, "-c", HUB, tmp_path], env=environment) as hub:
         try:
             assert b"is starting" in eventually(lambda: fetch(url), "the service responds")
         finally:

@@ -9,6 +9,7 @@ import { PostgreSqlContainer } from "@testcontainers/postgresql";
 import pg from "pg";
 
 // The AWS API accepts any keys, and Testcontainers would publish it on every network interface.
+// If your tests run in a container, use the address of Docker's bridge instead of 127.0.0.1, usually 172.17.0.1.
 class AuroraContainer extends PostgreSqlContainer {
   async beforeContainerCreated() {
     for (const binding of Object.values(this.hostConfig.PortBindings).flat()) binding.HostIp = "127.0.0.1";
