@@ -42,13 +42,11 @@ def parse_version(version: str) -> tuple[int, ...]:
 def ensure_binaries(version: str) -> Binaries:
     """Return the binaries of `version`, or of a later minor version, which reads the same files.
 
-    Downloads them if needed. Raises RuntimeUnavailableError.
+    Downloads them if needed. The system's PostgreSQL lacks `rdsutils` and the lab's extensions, so it serves only if
+    that fails. Raises RuntimeUnavailableError.
     """
     requested = parse_version(version)
-    local = sorted(
-        (candidate for candidate in _local_binaries() if _satisfies(candidate.version, requested)),
-        key=lambda candidate: parse_version(candidate.version),
-    )
+    local = _select_satisfying(_local_binaries(), requested)
     if local and parse_version(local[0].version) == requested:
         return local[0]
     downloadable = [
@@ -62,8 +60,8 @@ def ensure_binaries(version: str) -> Binaries:
             failures.append(str(error))
             if isinstance(error, DownloadInterruptedError):
                 break
-    if local:
-        return local[-1]
+    if fallbacks := local or _select_satisfying(_system_binaries(), requested):
+        return fallbacks[-1]
     no_source = f"PostgreSQL {version} is not on this machine, and aurora-lab has no download source for it."
     raise RuntimeUnavailableError(failures[0] if failures else no_source)
 
@@ -84,18 +82,25 @@ def _satisfies(version: str, requested: tuple[int, ...]) -> bool:
     return parse_version(version)[0] == requested[0] and parse_version(version) >= requested
 
 
+def _select_satisfying(binaries: Iterable[Binaries], requested: tuple[int, ...]) -> list[Binaries]:
+    """Return those that can run the requested version's files, oldest first."""
+    satisfying = (candidate for candidate in binaries if _satisfies(candidate.version, requested))
+    return sorted(satisfying, key=lambda candidate: parse_version(candidate.version))
+
+
 def _local_binaries() -> list[Binaries]:
-    """Return the downloaded versions and the installed ones, such as Homebrew's or Debian's."""
+    """Return the default version and the downloaded ones."""
     downloaded = [
         partial(ensure_downloaded_binaries, version)
         for version in POSTGRES_SOURCES
         if find_cached_postgres(version)
     ]
-    return [*_collect_usable([find_binaries, *downloaded]), *_system_binaries()]
+    return _collect_usable([find_binaries, *downloaded])
 
 
 @cache
 def _system_binaries() -> list[Binaries]:
+    """Return the installed versions, such as Homebrew's or Debian's."""
     return _collect_usable([partial(prepare_binaries, candidate) for candidate in system_candidates()])
 
 

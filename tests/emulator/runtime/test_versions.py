@@ -32,12 +32,12 @@ def test_ensure_binaries_returns_default_binaries_for_their_version() -> None:
 
 @pytest.fixture
 def set_versions(monkeypatch: pytest.MonkeyPatch) -> SetVersions:
-    """Return a function that sets which versions are installed, and which can be downloaded."""
+    """Return a function that sets which versions the lab has, which it can download, and which the system has."""
 
-    def fake_binaries(version: str) -> Binaries:
-        return Binaries(Path("bin"), version, "a test", {})
+    def fake_binaries(version: str, source: str = "lab") -> Binaries:
+        return Binaries(Path("bin"), version, source, {})
 
-    def configure(*installed: str, fetches: tuple[str, ...] = ()) -> None:
+    def configure(*installed: str, fetches: tuple[str, ...] = (), system: tuple[str, ...] = ()) -> None:
         def download(version: str) -> Binaries:
             if version in fetches:
                 return fake_binaries(version)
@@ -45,6 +45,9 @@ def set_versions(monkeypatch: pytest.MonkeyPatch) -> SetVersions:
 
         monkeypatch.setattr(
             versions, "_local_binaries", lambda: [fake_binaries(version) for version in installed]
+        )
+        monkeypatch.setattr(
+            versions, "_system_binaries", lambda: [fake_binaries(version, "system") for version in system]
         )
         patch_imports(monkeypatch, versions, binaries, ensure_downloaded_binaries=download)
 
@@ -73,6 +76,24 @@ def test_ensure_binaries_prefers_exact_version_then_later_minor(
 ) -> None:
     set_versions(*installed, fetches=fetches)
     assert ensure_binaries(requested).version == expected
+
+
+@pytest.mark.parametrize(
+    ("installed", "fetches", "system", "requested", "expected"),
+    [
+        ((), ("16.14",), "16.14", "16.14", ("16.14", "lab")),
+        ((), ("18.6",), "18.9", "18", ("18.6", "lab")),
+        (("17.11",), (), "17.12", "17.1", ("17.11", "lab")),
+        ((), (), "16.14", "16.14", ("16.14", "system")),
+        (("17.11",), ("17.11",), "17.12", "17.12", ("17.12", "system")),
+    ],
+)
+def test_systems_postgresql_serves_only_if_the_lab_cannot_have_its_own(
+    set_versions, *, installed, fetches, system, requested, expected
+) -> None:
+    set_versions(*installed, fetches=fetches, system=(system,))
+    selected = ensure_binaries(requested)
+    assert (selected.version, selected.source) == expected
 
 
 def test_unavailable_major_version_raises_error_with_reason(set_versions: SetVersions) -> None:
