@@ -57,7 +57,7 @@ COURSE_CHECKS = frozenset({"JupyterLab", "Browser"})
 """The checks that the small install skips."""
 REGION_IMPORTS = (
     "boto3, cbor2, click, cryptography.x509, filelock, flask, flask_cors, moto.core, platformdirs, psutil, psycopg, "
-    "pymysql, rich.table, scramp, sqlglot, waitress"
+    "pymysql, rich.table, scramp, waitress"
 )
 COURSE_IMPORTS = (
     "anywidget, aws_advanced_python_wrapper, awscli.clidriver, babel, fsrs, ipykernel.kernelapp, IPython, jsonschema, "

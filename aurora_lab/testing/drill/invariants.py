@@ -15,13 +15,14 @@ from typing import Any
 import psycopg
 import pymysql
 from pymysql.constants import ER, FIELD_TYPE
-lazy import sqlglot
 
 from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.common.user_text import decode_text
 from aurora_lab.common.wording import one_line
+from aurora_lab.emulator.controlplane.pgwire.sql_lexer import tokenize_sql
 from aurora_lab.testing.cluster import MYSQL, POSTGRESQL, ProgramCluster
 from aurora_lab.testing.drill.outcome import CheckError, Limits, Outcome
+lazy from aurora_lab.emulator.controlplane.data_api.mysql import MySqlStatement
 
 MIN_WAIT_SECONDS = 10.0
 """How long an invariant may take to hold, and how long the drill waits for late retries. A longer gap extends both."""
@@ -39,7 +40,8 @@ BEGIN_SQL = {
     POSTGRESQL: "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY",
     MYSQL: "START TRANSACTION READ ONLY",
 }
-DIALECTS = {POSTGRESQL: "postgres", MYSQL: "mysql"}
+UNCLOSED_QUOTES = frozenset("'\"`$")
+"""A quote is a token of its own only if nothing closes it."""
 CLOCK = re.compile(r"(?i)\b(now|sysdate|age|cur(date|time)|current_(date|time)|local_?time|\w+_timestamp)")
 QUERY_STARTS = ("select", "with", "table", "values", "(")
 SUBQUERY = re.compile(r"(?i)\(\s*select\b(?:[^()]|\((?:[^()]|\([^()]*\))*\))*\)")
@@ -60,17 +62,18 @@ def read_queries(argument: str, engine: str = POSTGRESQL) -> list[str]:
 
 def _split_queries(text: str, engine: str) -> list[str]:
     """Return slices of the text, so that the server gets each query as it was written. May raise ValueError."""
-    try:
-        # The line break ends a last comment.
-        tokens = sqlglot.tokenize(f"{text}\n;", DIALECTS[engine])
-    except sqlglot.TokenError as error:
-        raise ValueError("it has a quote or a comment that isn't closed") from error
+    tokenize = MySqlStatement.tokenize if engine == MYSQL else tokenize_sql
+    # The line break ends a last comment. One that isn't closed swallows the semicolon.
+    tokens = list(tokenize(f"{text}\n;"))
+    symbols = {token.start: token.value for token in tokens if token.kind == "other"}
+    if len(text) + 1 not in symbols or not UNCLOSED_QUOTES.isdisjoint(symbols.values()):
+        raise ValueError("it has a quote or a comment that isn't closed")
     queries = []
     first = None
     for token in tokens:
-        if token.token_type != sqlglot.TokenType.SEMICOLON:
+        if symbols.get(token.start) != ";":
             first = first or token
-        elif first and first.text.lower() in QUERY_STARTS:
+        elif first and first.value in QUERY_STARTS:
             queries.append(text[first.start : token.start].rstrip())
             first = None
         elif first:

@@ -53,6 +53,22 @@ def test_queries_are_split_and_left_unchanged(engine):
     assert invariants.read_queries(";".join(queries), engine) == [query.rstrip() for query in queries]
 
 
+@pytest.mark.parametrize(
+    ("engine", "text"),
+    [
+        (POSTGRESQL, "select 1; /* /* */ select 2"),
+        (POSTGRESQL, "select $x$ a; select 2"),
+        (POSTGRESQL, 'select "a; select 2'),
+        (MYSQL, r"select 'a\'; select 2"),
+        (MYSQL, "select `a; select 2"),
+        (MYSQL, "select 1; /* select 2"),
+    ],
+)
+def test_unclosed_quote_or_comment_drops_no_query(engine, text):
+    with pytest.raises(ValueError, match=r"isn't closed|only SELECTs"):
+        invariants.read_queries(text, engine)
+
+
 @pytest.fixture(scope="module", params=[POSTGRESQL, MYSQL])
 def cluster(request):
     options = {"engine": request.param, "parameters": CLUSTER_PARAMETERS[request.param], "sign_in": "secret"}
