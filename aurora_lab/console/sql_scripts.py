@@ -10,7 +10,7 @@ lazy from aurora_lab.emulator.controlplane.data_api.mysql import MySqlStatement
 
 # The patterns match the start of a statement's outline: see `_outline`.
 REFUSALS = {
-    r"(.* )?(['\"`$]|/ \*) ": "has a quote or a comment that isn't closed. Close it",
+    r"(.* )?(['\"`$]|/ ?\*) ": "has a quote or a comment that isn't closed. Close it",
     r"(.* )?\\ |(delimiter|source|connect|system|exit|quit) ": "has a command of the client. Use {client}",
     r"create (?!table )(?>.*?\b(procedure|function|trigger|event) ).*\bbegin ": (
         "has a body that isn't quoted. Use {client}"

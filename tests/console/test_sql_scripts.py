@@ -44,6 +44,7 @@ def test_script_of_comments_has_no_statement(engine) -> None:
         (PG, "SELECT 1; \\c other\n; DELETE FROM t", "command of the client. Use psql"),
         (PG, "SELECT 'a; DELETE FROM t", "isn't closed"),
         (PG, "DO $$ BEGIN; DELETE FROM t", "isn't closed"),
+        (PG, "DELETE FROM t; /* a\nINSERT INTO t TABLE u", "Statement 2 has a quote or a comment"),
         (PG, "SELECT (1; DELETE FROM t", "inside parentheses"),
         (PG, "CREATE FUNCTION f() RETURNS void BEGIN ATOMIC SELECT 1; DELETE FROM t; END", "body"),
         (PG, "DELETE FROM t; COPY t FROM stdin", "client's input"),

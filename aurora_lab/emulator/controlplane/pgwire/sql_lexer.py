@@ -21,7 +21,7 @@ _COMMENT_DELIMITER = re.compile(r"/\*|\*/")
 
 @dataclass(frozen=True, slots=True)
 class Token:
-    """A token that is neither white space nor a comment."""
+    """A token that is neither white space nor a closed comment."""
 
     kind: str
     """`word` (a keyword or a plain identifier), `quoted` (an identifier), `string` or `other`."""
@@ -42,7 +42,11 @@ def tokenize_sql(sql: str) -> Iterator[Token]:
         assert match is not None, "the last alternative takes any character"
         kind, start, position = match.lastgroup or "other", position, match.end()
         if kind == "comment":
-            position = _skip_comment(sql, position)
+            if (end := _skip_comment(sql, position)) is None:
+                # The server refuses it, so it must not vanish along with the statements after it.
+                yield Token("other", match[0], start, len(sql))
+                return
+            position = end
         elif kind == "word":
             yield Token(kind, match[0].lower(), start, position)
         elif kind == "quoted":
@@ -51,13 +55,13 @@ def tokenize_sql(sql: str) -> Iterator[Token]:
             yield Token("string" if kind == "tag" else kind, match[0], start, position)
 
 
-def _skip_comment(sql: str, position: int) -> int:
-    """Return the position after a block comment, which may contain nested comments."""
+def _skip_comment(sql: str, position: int) -> int | None:
+    """Return the position after a block comment, which may contain nested comments, or None if it isn't closed."""
     depth = 1
     while depth:
         delimiter = _COMMENT_DELIMITER.search(sql, position)
         if delimiter is None:
-            return len(sql)
+            return None
         depth += 1 if delimiter[0] == "/*" else -1
         position = delimiter.end()
     return position
