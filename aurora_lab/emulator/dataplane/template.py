@@ -200,6 +200,11 @@ class PostgreSqlTemplate(BaseTemplate):
                 else json.loads(file.read_text("utf-8"))["password"]
             )
 
+    def has_lost_icu(self) -> bool:
+        """Return whether this build lacks ICU, although the home has run the same version with it."""
+        earlier = self.folder.glob(f"{self.runtime.version()}-*/facts.json")
+        return any(json.loads(file.read_bytes())["icu"] for file in earlier) and not self.metadata().has_icu
+
     def settings(self) -> list[PgSettingsRow]:
         """Return the rows of pg_settings on a fresh server.
 

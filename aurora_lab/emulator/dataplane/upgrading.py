@@ -187,7 +187,7 @@ def _upgrade_and_install(
         runtime.run_tool(
             layout.folder,
             "pg_upgrade",
-            f"--old-bindir={runtime.old_bindir(servers.runtime.version())}",
+            f"--old-bindir={runtime.old_bindir(servers.runtime)}",
             f"--old-datadir={old_data}",
             f"--new-datadir={data}",
             f"--old-port={find_free_port()}",

@@ -174,7 +174,7 @@ class Runtime(Protocol):
         Raises RuntimeUnavailableError.
         """
 
-    def old_bindir(self, version: str) -> str:
+    def old_bindir(self, old: Runtime) -> str:
         """Return the `bin` folder of an earlier version, for `pg_upgrade`. Raises RuntimeUnavailableError."""
 
     def build_id(self) -> str:

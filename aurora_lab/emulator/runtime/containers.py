@@ -18,6 +18,7 @@ from aurora_lab.emulator.runtime import container_engine, files, image, probe, p
 from aurora_lab.emulator.runtime.base import (
     BackgroundTool,
     BackgroundToolSpec,
+    Runtime,
     RuntimeUnavailableError,
     Server,
     ServerSpec,
@@ -81,7 +82,8 @@ class ContainerRuntime(files.ServerFiles):
     def for_version(self, version: str) -> ContainerRuntime:
         return ContainerRuntime(self.home, version=version)
 
-    def old_bindir(self, version: str) -> str:
+    def old_bindir(self, old: Runtime) -> str:
+        version = old.version()
         if version.partition(".")[0] not in self.image.older_majors:
             raise RuntimeUnavailableError(
                 f"The image {self.image.name} lacks the PostgreSQL {version} binaries, which the upgrade needs."

@@ -35,6 +35,7 @@ from aurora_lab.emulator.runtime import (
 from aurora_lab.emulator.runtime.base import (
     BackgroundTool,
     BackgroundToolSpec,
+    Runtime,
     RuntimeUnavailableError,
     Server,
     ServerSpec,
@@ -168,8 +169,8 @@ class EmbeddedRuntime(files.ServerFiles):
     def for_version(self, version: str) -> EmbeddedRuntime:
         return EmbeddedRuntime(ensure_binaries(version))
 
-    def old_bindir(self, version: str) -> str:
-        return str(ensure_binaries(version).folder)
+    def old_bindir(self, old: Runtime) -> str:
+        return old.build_id()
 
     def build_id(self) -> str:
         """Return the folder of the binaries. The lab keeps a separate copy for each build."""

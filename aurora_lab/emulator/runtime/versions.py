@@ -60,10 +60,15 @@ def ensure_binaries(version: str) -> Binaries:
             failures.append(str(error))
             if isinstance(error, DownloadInterruptedError):
                 break
-    if fallbacks := local or _select_satisfying(_system_binaries(), requested):
+    if fallbacks := local or find_system_binaries(version):
         return fallbacks[-1]
     no_source = f"PostgreSQL {version} is not on this machine, and aurora-lab has no download source for it."
     raise RuntimeUnavailableError(failures[0] if failures else no_source)
+
+
+def find_system_binaries(version: str) -> list[Binaries]:
+    """Return the system's binaries that can run the files of `version`, oldest first."""
+    return _select_satisfying(_system_binaries(), parse_version(version))
 
 
 def main() -> int:

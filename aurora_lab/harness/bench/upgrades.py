@@ -140,7 +140,7 @@ def _time_manual_upgrade(cluster: ProgramCluster) -> float:
     runtime.run_tool(
         folder,
         "pg_upgrade",
-        f"--old-bindir={runtime.old_bindir(version)}",
+        f"--old-bindir={ensure_binaries(version).folder}",
         f"--old-datadir={old}",
         f"--new-datadir={new}",
         "--username=rdsadmin",

@@ -22,6 +22,7 @@ from support.fakes.container_engine import (
     FakeEngine,
     rejection,
 )
+from support.fakes.runtime import FakeRuntime
 from support.fakes.script import patch_everywhere, patch_imports
 
 
@@ -259,6 +260,6 @@ def test_other_version_runs_in_its_own_image(fake_runtime: ContainerRuntime, fak
 
 def test_upgrade_needs_the_old_binaries_in_the_image(fake_runtime: ContainerRuntime) -> None:
     fake_runtime.image = replace(fake_runtime.image, older_majors=("16",))
-    assert fake_runtime.old_bindir("16.4.1") == "/opt/postgresql-16/bin"
+    assert fake_runtime.old_bindir(FakeRuntime("16.4.1")) == "/opt/postgresql-16/bin"
     with pytest.raises(RuntimeUnavailableError, match=r"postgres:17 lacks the PostgreSQL 15\.2 binaries"):
-        fake_runtime.old_bindir("15.2")
+        fake_runtime.old_bindir(FakeRuntime("15.2"))

@@ -115,8 +115,8 @@ class FakeRuntime(ServerFiles):
     def close(self) -> None:
         """Do nothing, because there is nothing to release."""
 
-    def old_bindir(self, version: str) -> str:
-        return f"/postgresql-{version}/bin"
+    def old_bindir(self, old: FakeRuntime) -> str:
+        return f"/postgresql-{old.version()}/bin"
 
     def write(self, path: Path, text: str, *, flush: bool = False) -> None:
         super().write(path, text)

@@ -10,7 +10,8 @@ from time import monotonic
 from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 from aurora_lab.emulator.runtime.base import Runtime, RuntimeUnavailableError
-from aurora_lab.emulator.runtime.versions import offered_versions
+from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime
+from aurora_lab.emulator.runtime.versions import find_system_binaries, offered_versions
 
 INSTALL_RETRY_SECONDS = 60.0
 """How long to wait before trying again to install an unavailable version."""
@@ -91,10 +92,15 @@ class VersionManager:
             return installed  # Skip the lock, which another thread may hold while it installs a version.
         with self._lock:
             if version not in self._installed:
-                runtime = self.default.runtime.for_version(version)
-                self._installed[version] = InstalledVersion(
-                    runtime, PostgreSqlTemplate(runtime, self.default.template.folder)
-                )
+                runtime, folder = self.default.runtime.for_version(version), self.default.template.folder
+                # If the system's PostgreSQL has written this home's data, they may need its ICU, or its lz4.
+                if (
+                    isinstance(runtime, EmbeddedRuntime)
+                    and PostgreSqlTemplate(runtime, folder).has_lost_icu()
+                    and (system := find_system_binaries(version))
+                ):
+                    runtime = EmbeddedRuntime(system[0])
+                self._installed[version] = InstalledVersion(runtime, PostgreSqlTemplate(runtime, folder))
             return self._installed[version]
 
     def get_or_default(self, version: str) -> InstalledVersion:
