@@ -50,7 +50,8 @@ class SavepointClient:
         return Preview.from_json(self._request("preview", savepoints))
 
     def roll_back(self, savepoints: Sequence[str], accepted: Collection[Change], *, restart: bool) -> None:
-        options = {"accepted": list(accepted), "restart": restart}
+        # The first cell that a restarted kernel repeats keeps its savepoint, so no `begin` names this kernel before it.
+        options = {"accepted": list(accepted), "restart": restart, "kernel_pid": os.getpid()}
         self._request("roll-back", savepoints, "Going back", **options)
 
     def supersede(self, since: str, until: str) -> None:

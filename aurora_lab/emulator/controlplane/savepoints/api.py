@@ -30,7 +30,7 @@ class SavepointApi:
                                    The connections of `kernel_pid` and its children are then the lesson's
     finish     that of the run     the `changes` since it
     preview    those to undo       a `Preview`
-    roll-back  those to undo       the `Preview` that was carried out
+    roll-back  those to undo       the `Preview` that was carried out. It takes `kernel_pid`, too
     supersede                      nothing. Forgets the connections of the run from `since` to `until`
     progress                       the `bytes` copied so far. It doesn't wait for other requests
     history                        the time `since` which connections and metrics are on record
@@ -115,8 +115,9 @@ class SavepointApi:
             lesson.discard_connections(str(body.get("since")), str(body.get("until")))
             return {}
         self._watch_ends.pop(number, threading.Event()).set()
-        if action == "begin":
+        if action != "finish":
             self._first_region.frontend.outside_clients.kernel_pid = int(body.get("kernel_pid", 0))
+        if action == "begin":
             identifier, problem = lesson.begin(savepoints)
             return {"id": identifier, "problem": problem}
         if action == "finish":

@@ -180,8 +180,8 @@ def test_new_kernel_has_the_definitions_of_the_cells_that_a_setup_ran():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("exercise", "has_sessions"), [("03.2", False), ("17.4", True)])
-def test_card_after_a_checkpoint_says_whether_connections_are_missing(exercise, has_sessions):
+def test_new_kernel_reopens_a_checkpoints_connections_and_takes_them_for_its_own():
+    exercise = "17.4"
     with start_learner_kernel(exercise[:2]) as kernel:
         command = [sys.executable, "-m", "aurora_lab.cli", "checkpoint", exercise, "--yes"]
         environment = {
@@ -191,7 +191,8 @@ def test_card_after_a_checkpoint_says_whether_connections_are_missing(exercise, 
         }
         subprocess.run(command, env=environment, check=True)
         kernel.restart()
-        assert not kernel.answer(exercise, "print(rds)" if has_sessions else "print(host)").error
-        for cell_id in kernel.cells_before_check(exercise):
-            kernel.run(kernel.solutions[cell_id], cell_id)
-        assert ("connections that earlier cells opened" in kernel.check(exercise)) is has_sessions
+        for source, expected in (("print(rds)", "The old rows are still needed"), (None, ": passed")):
+            assert not kernel.answer(exercise, source).error
+            for cell_id in kernel.cells_before_check(exercise):
+                kernel.run(kernel.solutions[cell_id], cell_id)
+            assert expected in kernel.check(exercise)
