@@ -1,7 +1,9 @@
 """Tests `aurora-lab hosts` on a temporary hosts file."""
 
 import os
+import sys
 from pathlib import Path
+from shlex import quote
 
 import pytest
 
@@ -66,7 +68,7 @@ def test_install_without_write_permission_prints_sudo_command(
     result = run_cli("hosts", "--install", "--file", str(file))
     assert result.exit_code == 1
     assert (
-        f"run sudo {connect.sys.executable} -P -m aurora_lab.cli hosts --install --file {file}"
+        f"run sudo {quote(sys.executable)} -P -m aurora_lab.cli hosts --install --file {quote(str(file))}"
         in result.stderr
     )
     assert file.read_text() == ORIGINAL_TEXT

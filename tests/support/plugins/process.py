@@ -15,6 +15,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
+from aurora_lab.common.environment import no_proxy_for_loopback
 from support import TESTS_FOLDER
 from support.environment import OFFLINE
 from support.live.region import remove_template
@@ -51,7 +52,7 @@ def pytest_configure(config: pytest.Config) -> None:
     # The developer's own profile and connection settings would reach the clients that tests create.
     for name in [name for name in os.environ if name.startswith(("AWS_", "PG"))]:
         del os.environ[name]
-    os.environ.update(OFFLINE)
+    os.environ.update(OFFLINE | no_proxy_for_loopback(os.environ))
     # A script's background job ignores SIGINT, and the programs that the tests interrupt would inherit that.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
