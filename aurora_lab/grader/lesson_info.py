@@ -29,12 +29,12 @@ def read_core(lesson: Notebook) -> tuple[str, ...]:
 
 def extra_exercise_ids(lesson: str) -> frozenset[str]:
     """Return the ids of a lesson's optional exercises."""
-    entry = _lessons_by_number().get(lesson)
+    entry = lessons_by_number().get(lesson)
     return entry.optional_exercises if entry else frozenset()
 
 
 def lesson_titles() -> dict[str, str]:
-    titles = {number: entry.title for number, entry in _lessons_by_number().items()}
+    titles = {number: entry.title for number, entry in lessons_by_number().items()}
     return titles | {SHIFT_LESSON_NUMBER: SHIFT_TITLE}
 
 
@@ -55,7 +55,7 @@ def load_exercises(lesson: str) -> Mapping[str, Exercise]:
 
 def describe_name_mismatch(path: str, lesson: str) -> str:
     """Return a warning if the file, or else its folder, is named after another lesson. Otherwise return ""."""
-    catalog = _lessons_by_number()
+    catalog = lessons_by_number()
     if lesson not in catalog:
         return ""
     *folders, file = Path(path.lower()).parts or [""]
@@ -77,7 +77,7 @@ def _is_named_after(entry: CatalogEntry, name: str) -> bool:
     return bool(re.search(rf"(?<!\d){number}[\W_]+{word}(?![a-z])", name))
 
 
-def _lessons_by_number() -> Mapping[str, CatalogEntry]:
+def lessons_by_number() -> Mapping[str, CatalogEntry]:
     return _load_catalog(os.environ.get(COURSE_ENV_VAR))
 
 

@@ -20,12 +20,11 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import datetime
-from functools import cache
 from itertools import pairwise
 from pathlib import Path, PurePosixPath
 
 from aurora_lab.common.learner_folders import read_typed_name
-from aurora_lab.course.places import find_places, read_catalog
+from aurora_lab.grader.lesson_info import lessons_by_number
 from aurora_lab.grader.submissions.discovery import (
     REGION_FOLDER,
     WORKSPACE_FOLDER,
@@ -319,9 +318,8 @@ def _names_in_file_name(file: SubmittedFile) -> Iterator[str]:
         yield stem.strip(" _-")
 
 
-@cache
 def _lesson_stems() -> list[str]:
-    return [entry.path.stem for entry in read_catalog(find_places().lessons)]
+    return [entry.path.stem for entry in lessons_by_number().values()]
 
 
 def _find_learner_folders(files: Sequence[SubmittedFile]) -> list[str]:
